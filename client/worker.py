@@ -217,7 +217,7 @@ class Worker:
         try:
             await asyncio.shield(self._closing)
         except asyncio.CancelledError:
-            self._dispatcher.waits.hurry()
+            self._dispatcher.waits.cut_short()
             raise
 
     async def _close(self) -> None:
@@ -351,11 +351,14 @@ class Worker:
         counter: Iterator[int],
         _: int,
     ) -> None:
-        """Stop, then hurry. A signal handler of the loop would wait for a handler that blocks."""
+        """Stop the workers at the first signal, and shorten their waits at the next.
+
+        A signal handler of the event loop would have to wait for a handler that blocks.
+        """
         is_first = next(counter) == 1
         for worker in workers:
             worker._dispatcher.is_stopping = True
-            step = worker._source.feed.interrupt if is_first else worker._dispatcher.waits.hurry
+            step = worker._source.feed.interrupt if is_first else worker._dispatcher.waits.cut_short
             loop.call_soon_threadsafe(step)
         if is_first:
             text = "stopping: running handlers have %g s to finish; a second signal ends the wait"

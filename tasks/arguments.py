@@ -12,7 +12,7 @@ from ..client.work.failure_report import is_machinery
 
 MAX_DEPTH: Final = 64
 MAX_INTEGER_BITS: Final = 14_000
-"""Python converts no integer with more than 4,300 digits."""
+"""The largest integer argument, since Python does not convert more than 4,300 digits to text."""
 
 _PLAIN: Final = frozenset({type(None), bool, str, int, float, dict, list, tuple})
 
@@ -34,7 +34,10 @@ def check_argument(task: str, name: str, value: object) -> None:
 
 
 def _why_not_json(value: object, depth: int, changed: list[type]) -> str | None:
-    """Return the path to a part that JSON refuses, and the reason; add subclasses to `changed`."""
+    """Return where and why `value` is not valid JSON, as the end of a message; None if it is.
+
+    The types that JSON would change, such as subclasses of str, are appended to `changed`.
+    """
     if type(value) not in _PLAIN:
         changed.append(type(value))
     if value is None or isinstance(value, str):

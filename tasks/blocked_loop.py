@@ -19,11 +19,11 @@ MAX_BLOCKED_S: Final = 1.0
 WINDOW_S: Final = 30.0
 
 _windows: Final[dict[str, tuple[float, float]]] = {}
-"""For each task, the start of its current window, and the sum of its slow steps since then."""
+"""For each task: when its current WINDOW_S began, and how long it has blocked since then."""
 
 
 def watched(result: object, task: str) -> object:
-    """Return the result of a call; for a coroutine, another one that measures its steps."""
+    """Wrap a task's coroutine so that it warns if it blocks the loop; pass other results on."""
     return _run(result, task) if inspect.iscoroutine(result) else result
 
 
@@ -68,7 +68,10 @@ def _note(task: str, began_s: float, step_s: float) -> None:
 
 
 def _runs_alone() -> bool:
-    """Return whether this is a child of --processes. The imports take too long for a sender."""
+    """Return whether this is a handler's child process, where blocking delays no other task.
+
+    The imports are local, because they would slow down programs that only enqueue.
+    """
     from multiprocessing import current_process
 
     from ..client.work.handler_process import PROCESS_NAME

@@ -1,4 +1,4 @@
-"""Calls the function of a task, and tells a job for another version of it from a failure.
+"""Calls the function of a task, and detects a job whose arguments do not fit it.
 
 During a deployment, a job may have arguments that this worker's function does not take. A signature
 cannot show that for certain, because a decorator may add or remove arguments. So the worker makes
@@ -33,7 +33,10 @@ def call_task(
 
 
 async def _awaited(name: str, function: object, result: Awaitable[object]) -> object:
-    """An async decorator passes the arguments on only when it is awaited."""
+    """Await a task's result; raise UnknownTask if its function does not take the arguments.
+
+    Behind an async decorator, that shows only when the result is awaited.
+    """
     try:
         return await result
     except TypeError as error:

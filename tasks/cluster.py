@@ -48,7 +48,7 @@ class QueueCluster:
 
 @dataclass(frozen=True, slots=True)
 class ClusterOptions:
-    """The option -b of a worker, and the client config that it has read at its start.
+    """A worker's command-line options for the cluster: its servers (-b) and its client config.
 
     `variable` is the value of MINIKAFKA_CLIENT_CONFIG if that has named the file. The file may be a
     pipe, so it is read again only if the application changes the variable.
@@ -76,14 +76,17 @@ class ClusterOptions:
 
 
 class Overrides:
-    """What this process uses instead of the clusters that its queues would find."""
+    """Process-wide settings for where queues connect, from the test kit or the command line."""
 
     for_all: QueueCluster | None = None
     of_command = ClusterOptions()
 
 
 def find_cluster(servers: str | list[str] | None, security: SecurityOptions) -> QueueCluster:
-    """Complete the arguments of a queue; raises ValueError for a client config that is invalid."""
+    """Return a queue's cluster, from its arguments, the command line and the environment.
+
+    Raises ValueError for an invalid client config.
+    """
     if servers and security:
         return QueueCluster(servers, connector_of(security))
     given = Overrides.of_command

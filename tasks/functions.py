@@ -15,17 +15,20 @@ from ..client.work.handler import is_generator
 log = logging.getLogger("minikafka.tasks")
 
 MAX_SHAPES: Final = 1000
-"""A function with `**kwargs` can be called in any number of ways."""
+"""How many combinations of argument count and keyword names are cached as valid.
+
+A function with `**kwargs` has any number of them.
+"""
 
 _POSITIONAL: Final = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
 _VARIADIC: Final = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
 
 
 class Parameters:
-    """Checks that the arguments of a job fit a function, once for each shape of arguments."""
+    """Checks that the arguments of a job fit the signature of a function, and caches the result."""
 
     def __init__(self, function: Callable[..., object]) -> None:
-        """Look behind a decorator that takes any arguments, because most pass them on."""
+        """Use the signature of `function`, or of what it wraps if it takes `*args, **kwargs`."""
         outer = _signature_or_none(function, follow_wrapped=False)
         self._accepts_any = (
             outer is not None
@@ -38,7 +41,10 @@ class Parameters:
         self._checked: set[tuple[object, ...]] = set()
 
     def check(self, task: str, args: Sequence[object], kwargs: Mapping[str, object]) -> None:
-        """Raise TypeError if a call would; only warn if a decorator may change the arguments."""
+        """Raise TypeError if the arguments do not fit the function.
+
+        If a decorator may still change them, only log a warning.
+        """
         shape = (len(args), *kwargs)
         if shape in self._checked or self._signature is None:
             return
@@ -107,10 +113,10 @@ def have_same_source(first: Any, second: Any) -> bool:
 
 
 def are_siblings(first: Any, second: Any) -> bool:
-    """Return whether two functions of the same source may do different things.
+    """Return whether two functions with the same name and file may behave differently.
 
-    So it is if one `def` has made both from different values, as in a factory or a loop, and if the
-    file defines the name twice. A module that is imported again has new code at the same line.
+    That is so if one `def` made both from different values, as in a factory or a loop, or if the
+    file defines the name twice. It is not so if their module was only imported again.
     """
     one, other = _code_of(first), _code_of(second)
     if one is not other:
@@ -129,7 +135,7 @@ def _code_of(function: Any) -> Any:
 
 
 def _innermost(function: Any) -> Any:
-    """Look behind decorators, partials and callable objects."""
+    """Return the function that finally runs, behind decorators, partials and callable objects."""
     inner = inspect.unwrap(function)
     if isinstance(inner, partial):
         return _innermost(cast("Any", inner).func)

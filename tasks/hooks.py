@@ -1,5 +1,7 @@
 """Hooks for dead letters, and the jobs that call them; worker/hook_sender sends these jobs.
 
+A *hook* is a function of the user that is called when a job has become a dead letter.
+
 The job of a hook has the arguments and the metadata of the dead job, so a search finds both. Its
 task is `TASK.on_dead`, or `*.on_dead` for the hook of a whole queue. The member MARK of its
 metadata has the error and the rest of the dead job.
@@ -25,7 +27,7 @@ MARK: Final = "minikafka-dead"
 
 
 def hook_name(task: str) -> str:
-    """Return the name by which jobs refer to the hook of a task, or to that of ANY_TASK."""
+    """Return the task name of the jobs that call the `on_dead` hook of a task, or of ANY_TASK."""
     return f"{task}.on_dead"
 
 
@@ -42,7 +44,10 @@ def require_hook(function: Any) -> None:
 
 
 def add_hook(hooks: MutableMapping[str, Hook], task: str, function: H) -> H:
-    """Register the hook of a task; raises TypeError, or ValueError if it has another one."""
+    """Register `function` to be called for the dead letters of `task`, and return it.
+
+    Raises TypeError if it does not take (job, error), and ValueError if the task has another hook.
+    """
     require_hook(function)
     earlier = hooks.get(hook_name(task), function)
     if not have_same_source(earlier, function):
@@ -53,7 +58,10 @@ def add_hook(hooks: MutableMapping[str, Hook], task: str, function: H) -> H:
 
 
 def hook_jobs(letter: "DeadLetter", hooks: Container[str]) -> list[Job]:
-    """Return the jobs of these hooks for a letter; all letters of a record give the same ids."""
+    """Return the jobs that call the `on_dead` hooks for a dead letter.
+
+    `hooks` has the names of the registered hooks. All letters of one record give the same job ids.
+    """
     try:
         dead = Job.parse(letter.value)
     except InvalidJob:
@@ -79,7 +87,10 @@ def hook_jobs(letter: "DeadLetter", hooks: Container[str]) -> list[Job]:
 
 
 def hook_arguments(job: Job) -> tuple[Job, str]:
-    """Return the dead job and its error, from the job of a hook; raises InvalidJob."""
+    """Return the failed job and its error, from a job that calls an `on_dead` hook.
+
+    Raises InvalidJob if it lacks them.
+    """
     metadata = dict(job.metadata)
     match metadata.pop(MARK, None):
         case {"error": str(error), "job": str(rest)}:

@@ -13,13 +13,13 @@ class JobRecord(ShareRecord):
 
     @classmethod
     def holding(cls, record: ConsumerRecord, job: Job) -> Self:
-        """Return a copy of a record that has this job."""
+        """Return a copy of `record` with its parsed `job` attached."""
         copy = cls._make(record)
         copy.__dict__ = {**getattr(record, "__dict__", {}), "job": job}
         return copy
 
     def __getstate__(self) -> dict[str, object]:
-        """Leave the job out for another process, which parses it faster than it unpickles it."""
+        """Pickle the record without its job: parsing it again is faster than unpickling it."""
         return {**self.__dict__, "job": None}
 
 

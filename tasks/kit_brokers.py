@@ -16,7 +16,7 @@ _LOCK: Final = threading.Lock()
 
 
 def note_kit_broker(port: int, exists: bool) -> None:
-    """Add the port of a broker on this machine, or remove it."""
+    """Register a local port as that of a test kit's broker, or unregister it if not `exists`."""
     with _LOCK:
         if ports := _ports() | {str(port)} if exists else _ports() - {str(port)}:
             os.environ[VARIABLE] = " ".join(ports)

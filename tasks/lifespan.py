@@ -14,7 +14,7 @@ Lifespan = Callable[[], AbstractAsyncContextManager[object] | AbstractContextMan
 
 
 def require_lifespan(lifespan: object) -> None:
-    """Raise TypeError for what a worker could not enter."""
+    """Raise TypeError unless `lifespan` is a plain function that needs no arguments."""
     with contextlib.suppress(TypeError, ValueError):
         if callable(lifespan) and not (is_generator(lifespan) or is_async(lifespan)):
             signature_of(lifespan).bind()
@@ -29,9 +29,10 @@ def require_lifespan(lifespan: object) -> None:
 async def in_lifespan(
     lifespan: Lifespan | None, loop: asyncio.AbstractEventLoop | None = None
 ) -> AsyncGenerator[None]:
-    """Keep a lifespan open during the block, in this event loop or in that of another thread.
+    """Keep a queue's lifespan, the context manager for its resources, open during the block.
 
-    Queues with the same lifespan share it: the first one opens it, and the last one closes it.
+    It runs in `loop`, or by default in the running one. Queues with the same lifespan share it: the
+    first one opens it, and the last one closes it.
     """
     if lifespan is None:
         yield
@@ -49,7 +50,10 @@ async def in_lifespan(
 
 
 class _SharedLifespan:
-    """A task that enters and leaves a lifespan; task groups need both to happen in one task."""
+    """Keeps a context manager open for several queues, in an asyncio task of its own.
+
+    Task groups require that one task both enters and exits it.
+    """
 
     def __init__(self, lifespan: Lifespan, loop: asyncio.AbstractEventLoop) -> None:
         self.user_count = 0

@@ -1,4 +1,4 @@
-"""How far a group of either kind has come: which jobs of a queue are finished."""
+"""Finds out which jobs of a queue are finished, in a consumer group or a share group."""
 
 from typing import NamedTuple
 

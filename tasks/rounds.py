@@ -1,5 +1,7 @@
 """Sends the jobs of concurrent `aenqueue` calls together.
 
+A *round* is one such batch of jobs.
+
     calls ──> waiting ──one round──> background loop ──> one result for each call
 
 The way to the background loop and back costs more than a job does. So the calls that arrive during
@@ -14,7 +16,7 @@ from typing import Any, Final
 from .job import Job
 
 PATIENCE_S: Final = 0.02
-"""If a round takes longer, as in an outage, the next one starts beside it."""
+"""If sending a batch of jobs takes longer, as in an outage, the next starts concurrently."""
 
 Store = Callable[[Sequence[Job]], Coroutine[Any, Any, Sequence[BaseException | None]]]
 """Writes jobs, and returns the error of each; raises an error that concerns them all."""
@@ -22,7 +24,7 @@ _Calls = list[tuple[Job, "asyncio.Future[None]"]]
 
 
 class Rounds:
-    """The calls in one event loop, for as long as there are any."""
+    """Collects the concurrent `aenqueue` calls of an event loop, and sends their jobs together."""
 
     def __init__(self, store: Store, on_idle: Callable[[], object]) -> None:
         """Create this in the callers' loop; `on_idle` is called when all calls have ended."""
@@ -34,7 +36,10 @@ class Rounds:
         self._next: asyncio.Handle | None = None
 
     def add(self, job: Job) -> "asyncio.Future[None]":
-        """Return the result of a job. If it is cancelled, the job may still be sent."""
+        """Queue a job for the next batch, and return a future that is done when it is stored.
+
+        If the future is cancelled, the job may still be sent.
+        """
         result: asyncio.Future[None] = self._loop.create_future()
         self._waiting.append((job, result))
         if self._next is None:

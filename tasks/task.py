@@ -65,7 +65,7 @@ class Task(Generic[P, R]):
         require_runnable(function)
         functools.update_wrapper(self, function, updated=())
         self._name = [name_of(function, name)]
-        """In a list, so that a new name also applies to the copies from `using`."""
+        """The task's name, in a list so that a rename also applies to the copies from `using`."""
         self.queue: Any = queue
         self.func = function
         self.limits = limits
@@ -113,7 +113,7 @@ class Task(Generic[P, R]):
         self._name[0] = name
 
     def import_path(self) -> str | None:
-        """Return MODULE:NAME if this task has replaced its function there; otherwise None."""
+        """Return MODULE:NAME if importing the function's name yields this task; otherwise None."""
         try:
             path = f"{self.func.__module__}:{self.func.__qualname__}"
             found = pkgutil.resolve_name(path)
@@ -163,9 +163,10 @@ class Task(Generic[P, R]):
         return self._job(args, kwargs)
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
-        """Return a job when it is stored: in the cluster, or in the session given to `using`.
+        """Enqueue a call of this task with these arguments, and return its job once it is stored.
 
-        Raises as `job` does, and as `Queue.enqueue_many` or `Outbox.add` do.
+        It is stored in the cluster, or in the database session given to `using`. Raises as `job`
+        does, and as `Queue.enqueue_many` or `Outbox.add` do.
         """
         job = self._job(args, kwargs)
         if self._transaction is None:
@@ -176,7 +177,7 @@ class Task(Generic[P, R]):
         return job
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
-        """Do the same as `enqueue`, in any event loop."""
+        """Enqueue a call of this task and return its job: the async `enqueue`, for any loop."""
         job = self._job(args, kwargs)
         if self._transaction is None:
             await self._owner.aenqueue_many([job])
@@ -218,7 +219,9 @@ class Task(Generic[P, R]):
         kwargs: Mapping[str, object] = {},
         name: str | None = None,
     ) -> None:
-        """Let the queue's workers enqueue one job at each tick; call this before they start.
+        """Let the queue's workers enqueue this task periodically; call this before they start.
+
+        Each time at which the schedule is due is a tick, and gets one job.
 
         Give either `cron`, five fields that apply in `timezone` (by default UTC), or `every`, from
         a second to 366 days. The task finds its tick in `current_job().run_after`. `name` is that

@@ -16,7 +16,7 @@ MIN_INTERVAL: Final = timedelta(seconds=1)
 MAX_INTERVAL: Final = timedelta(days=366)
 
 _FIELDS: Final = {"minute": 60, "hour": 24, "day-of-month": 31, "month": 12, "day-of-week": 7}
-"""The fields of an expression, and the longest step that each can have."""
+"""The fields of a cron expression, and the largest step (as in */5) that each allows."""
 _ALIASES: Final = {
     "@hourly": "0 * * * *",
     "@daily": "0 0 * * *",
@@ -33,7 +33,7 @@ _ANY_TIME: Final = datetime(2000, 1, 1, tzinfo=UTC)
 
 @dataclass(frozen=True, slots=True)
 class Interval:
-    """Ticks at the multiples of a duration since 1970, so that a restart does not move them."""
+    """A schedule that is due at each multiple of `length_ms` since 1970, whatever restarts."""
 
     length_ms: int
 
@@ -42,13 +42,13 @@ class Interval:
         return f"every {self.length_ms // _UNITS_MS[unit]} {unit}"
 
     def after(self, time_ms: int) -> int:
-        """Return the first tick after a time."""
+        """Return the first time after `time_ms` at which the schedule is due, in ms since 1970."""
         return (time_ms // self.length_ms + 1) * self.length_ms
 
 
 @dataclass(frozen=True, slots=True)
 class Cron:
-    """Ticks as Debian's cron does, also when daylight saving time begins and ends."""
+    """A schedule that is due when Debian's cron would be, also around daylight saving time."""
 
     expression: str
     zone: tzinfo
@@ -57,7 +57,7 @@ class Cron:
         return f"{self.expression} ({self.zone})"
 
     def after(self, time_ms: int) -> int:
-        """Return the first tick after a time."""
+        """Return the first time after `time_ms` that the expression matches, in ms since 1970."""
         times = CronSim(self.expression, datetime.fromtimestamp(time_ms // 1000, self.zone))
         ticks = (int(each.timestamp()) * 1000 for each in times)
         # From inside a repeated hour, cronsim begins with times in the first of the two.
@@ -83,7 +83,7 @@ def timing_of(cron: object, every: object, timezone: object) -> Timing:
 
 
 def ticks_between(timing: Timing, after_ms: int, until_ms: int) -> list[int]:
-    """Return the ticks after one time, up to and including another."""
+    """Return the times at which a schedule is due, after `after_ms` and up to `until_ms`."""
     ticks: list[int] = []
     while (after_ms := timing.after(after_ms)) <= until_ms:
         ticks.append(after_ms)
@@ -91,7 +91,10 @@ def ticks_between(timing: Timing, after_ms: int, until_ms: int) -> list[int]:
 
 
 def latest_tick(timing: Timing, now_ms: int) -> int:
-    """Return the last tick up to a time. It looks forward, since in reverse cronsim misses some."""
+    """Return the last time up to `now_ms` at which a schedule was due.
+
+    It searches forward from ever earlier times, because cronsim misses some when it goes backward.
+    """
     span_ms = 1000
     while not (ticks := ticks_between(timing, now_ms - span_ms, now_ms)):
         span_ms *= 2

@@ -1,5 +1,8 @@
 """The parts of a worker.
 
+A worker fetches records and calls the user's function, the handler, for each. A record that has
+failed for good is written to another topic, as a dead letter.
+
 partitions/       the source of records in a consumer group
 shares/           the source of records in a share group
 dead_letters/     writes, reads and resends dead letters

@@ -38,7 +38,10 @@ Ask = Callable[[], None]
 
 
 def worker_context() -> Context:
-    """Return the context with which each call starts: that of the caller, in attempt 1."""
+    """Return a copy of the caller's context variables, with the attempt number set to 1.
+
+    Each call of the handler starts from this context.
+    """
     context = copy_context()
     context.run(ATTEMPT.set, 1)
     return context
@@ -61,12 +64,18 @@ def is_changed(base: Context) -> bool:
 
 
 def is_unfinished(result: object) -> bool:
-    """Return whether the result of a call has to go through `finish`."""
+    """Return whether a handler's result is an awaitable, a future or a generator.
+
+    The handler's work is then not done yet, and the result has to be passed to `finish`.
+    """
     return isinstance(result, _UNFINISHED) or inspect.isawaitable(result)
 
 
 async def finish(result: object, timeout_s: float | None = None) -> object:
-    """Return the handler's final result; raises its exception, TypeError or HandlerTimeout."""
+    """Await what a handler has returned, and return its final result.
+
+    Raises the handler's exception, HandlerTimeout after `timeout_s`, and TypeError for a generator.
+    """
     if timeout_s is not None:
         return await _finish_within(result, timeout_s)
     while True:
@@ -96,9 +105,10 @@ async def _finish_within(result: object, timeout_s: float) -> object:
 
 
 def end_if_forked(process_id: int, error: BaseException) -> None:
-    """End a child that a handler has forked, as its exception would end any other program.
+    """Exit if this process is a fork made by a handler; do nothing in the process `process_id`.
 
-    Otherwise `sys.exit` would count as a failure, and the child would continue as a second worker.
+    The fork exits as any program would after `error`. Otherwise its `sys.exit` would count as a
+    failed attempt, and it would continue as a second worker.
     """
     if os.getpid() == process_id:
         return
@@ -126,7 +136,7 @@ class ThreadCall:
         loop: asyncio.AbstractEventLoop,
         timeout_s: float | None,
     ) -> None:
-        """`timeout_s` stops only a handler that awaits."""
+        """Async handlers run in `loop`. `timeout_s` cancels them, but cannot stop blocking code."""
         self._handler = handler
         self._context = context
         self._loop = loop
@@ -158,10 +168,10 @@ class ThreadCall:
         return result
 
     def prepare_next(self) -> None:
-        """Do nothing."""
+        """Do nothing: a thread needs no preparation between two calls of the handler."""
 
     def abandon(self) -> None:
-        """Cancel an async handler; no other can be stopped."""
+        """Cancel the running handler if it is async. A synchronous one cannot be stopped."""
         if (waiting := self._waiting) is not None:
             waiting.cancel()
 
@@ -192,7 +202,10 @@ class LoadedByChild(NamedTuple):
 
 
 class HandlerWithLifespan(NamedTuple):
-    """A handler for child processes, each of which calls it within one `lifespan()`."""
+    """A handler with a `lifespan`, a context manager that opens and closes its resources.
+
+    Each child process enters the lifespan once, and makes all its calls inside it.
+    """
 
     handler: Handler
     lifespan: Callable[[], contextlib.AbstractAsyncContextManager[None]]
@@ -206,7 +219,10 @@ class HandlerCall:
     """Calls a handler in a process without an event loop."""
 
     def __init__(self, handler: Handler) -> None:
-        """Start an event loop only for a lifespan, or if the handler turns out to be async."""
+        """Enter the handler's lifespan (the context manager for its resources), if it has one.
+
+        An event loop is started only for that, or when the handler turns out to be async.
+        """
         self._handler = handler
         self._context = worker_context()
         self._runner = asyncio.Runner()
@@ -223,7 +239,7 @@ class HandlerCall:
         return self._runner.run(finish(result), context=context)
 
     def close(self) -> None:
-        """Leave the lifespan and close the event loop, if there are any."""
+        """Exit the context manager for the handler's resources, and close any event loop."""
         with contextlib.closing(self._runner):
             if self._lifespan is not None:
                 self._runner.run(self._lifespan.__aexit__(None, None, None))

@@ -6,7 +6,10 @@ from typing import Final, Protocol
 
 
 class Clock(Protocol):
-    """The system's clock, plus an advance; `minikafka.testing` has one for each broker."""
+    """The system's clock plus an offset, which a test can increase to skip delays.
+
+    Each broker of `minikafka.testing` has such a clock.
+    """
 
     @property
     def ahead_s(self) -> float:
@@ -14,7 +17,7 @@ class Clock(Protocol):
         ...
 
     def keep_sessions(self, group_id: str | None) -> AbstractContextManager[object]:
-        """Within a `with` block, do not let an advance end the sessions of this group."""
+        """Return a context in which advancing the clock does not time out this group's members."""
         ...
 
 

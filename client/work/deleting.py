@@ -1,4 +1,4 @@
-"""Deletes finished records, and no others that have got their offsets since.
+"""Deletes finished records, without deleting other records that now have the same offsets.
 
     see the topic ──> find out which offsets are finished ──> see it again ──> delete, at once
 
@@ -27,7 +27,10 @@ from ..network.network import CONNECT_MS, Network
 from ..network.outcome import partition_outcome, raise_first, topic_outcome
 
 MAX_CHECK_AGE_MS: Final = 1000
-"""How soon the request has to follow the last look, because this process may be suspended."""
+"""The longest time between checking the topic and sending the DeleteRecords request.
+
+If the process was suspended for longer, the topic may have been replaced meanwhile.
+"""
 TIMEOUT_MS: Final = 30_000
 
 Offsets = Mapping[TopicPartition, int]
@@ -35,14 +38,17 @@ Offsets = Mapping[TopicPartition, int]
 
 @dataclass(frozen=True, slots=True)
 class SeenTopic:
-    """A topic as a client has seen it at one moment."""
+    """A snapshot of a topic's id, leaders and leader epochs.
+
+    Comparing two snapshots shows whether an offset still refers to the same record.
+    """
 
     network: Network
     name: str
     topic_id: bytes
     epochs: dict[TopicPartition, int]
     leaders: dict[TopicPartition, int]
-    """Only of the partitions that have one."""
+    """The leader's node id, for each partition that has a leader."""
     outage_count: int
     asked_ms: int
 
@@ -53,7 +59,10 @@ class SeenTopic:
         return {name for name, _ in self.epochs.items() & later.epochs.items()}
 
     async def delete_below(self, offsets: Offsets) -> Offsets:
-        """Delete in the unchanged partitions, and return their offsets; raises KafkaError."""
+        """Delete the records below `offsets`, in the partitions unchanged since this snapshot.
+
+        Returns the offsets of those partitions. Raises KafkaError.
+        """
         if not offsets:
             return {}
         now = await see_topic(self.network, self.name)

@@ -48,9 +48,10 @@ def report_of(error: BaseException) -> FailureReport:
 
 
 def describe(error: BaseException) -> str:
-    """Return type and message of an exception and of its causes; of many, the last MAX_CAUSES.
+    """Return type and message of an exception and of its causes, as one text.
 
-    For example: "Retry: busy; caused by OSError: 429 Too Many Requests".
+    Of a long chain of causes, only the last MAX_CAUSES are shown. For example: "Retry: busy; caused
+    by OSError: 429 Too Many Requests".
     """
     chain = {id(error): error}
     cause = error
@@ -69,7 +70,7 @@ def is_machinery(frame: FrameType) -> bool:
 
 
 def drop_outer_frames(error: BaseException) -> None:
-    """Let the traceback of an exception begin in the user's code, if it has reached any."""
+    """Remove the worker's own frames from the start of a traceback, if it has any of the user's."""
     first = error.__traceback__
     while first is not None and is_machinery(first.tb_frame):
         first = first.tb_next

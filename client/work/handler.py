@@ -30,7 +30,7 @@ Handler = Callable[[ConsumerRecord], Awaitable[object] | object]
 
 ATTEMPT: Final = ContextVar("attempt", default=1)
 LONGEST_PLAIN_DELAY_S: Final = 24 * 3600
-"""A larger number without `after_s=` is more likely an id that was meant as the message."""
+"""A larger number in `Retry(n)` and the like logs a warning: it is probably an id, not a delay."""
 
 
 def current_attempt() -> int:
@@ -51,7 +51,7 @@ class Reject(Exception):
 
 
 class _Wait(Exception):
-    """A decision that may name the time until the next call."""
+    """The base of the exceptions with which a handler can set the delay until its next call."""
 
     after_s: float | None = None
 
@@ -79,7 +79,10 @@ class _Wait(Exception):
 
 
 def _as_delay(value: object) -> float | timedelta | None:
-    """Return a number or a timedelta; a member of an enum, such as HTTPStatus, is no time."""
+    """Return `value` if it can be a delay: a number or a timedelta. Otherwise return None.
+
+    A bool, or a member of an enum such as HTTPStatus, is not a delay.
+    """
     is_code = isinstance(value, bool | Enum)
     return value if isinstance(value, int | float | timedelta) and not is_code else None
 
@@ -93,17 +96,18 @@ class Retry(_Wait):
 
 
 class Pause(_Wait):
-    """Raise this in a handler if a service that it needs is down; the call is no attempt.
+    """Raise this in a handler if a service that it needs is down; the call does not use an attempt.
 
-    The worker pauses, and probes with one record after `after_s` or a backoff. It continues when a
-    probe succeeds or raises `Reject`. If a record raises Pause again after that, it waits alone.
-    Any other failure of a probe uses an attempt. If a probe runs for more than 10 s, the next one
-    starts. Each worker pauses by itself, and keeps its partitions.
+    The worker pauses. After `after_s` or a backoff it makes a probe, which is a call with a single
+    record. It continues when a probe succeeds or raises `Reject`. If a record raises Pause again
+    after that, only that record waits. Any other failure of a probe uses an attempt. If a probe
+    runs for more than 10 s, the next one starts. Each worker pauses by itself, and keeps its
+    partitions.
     """
 
 
 class Postpone(_Wait):
-    """Raise this in a task to run its job later; the call is no attempt, and logs no warning.
+    """Raise this in a task to run its job later, without using an attempt or logging a warning.
 
     `Postpone(after_s=30)` waits for 30 seconds, and `Postpone()` as long as a retry would. The job
     waits in the cluster, and the worker continues with others. There is no limit to how often a job
@@ -131,7 +135,10 @@ class HandlerDied(Exception):
 
 
 class HandlerFailed(Exception):
-    """The handler raised in another process: type and message as text, the traceback as a note."""
+    """Stands for an exception that the handler raised in a child process.
+
+    The message has the original type and message, and a note has the traceback.
+    """
 
     decision: Decision | None = None
     traceback = ""
@@ -142,11 +149,14 @@ class TooManyDeliveries(Exception):
 
 
 class CannotStartHandler(Exception):
-    """The handler's thread or process does not start. This is no fault of the record."""
+    """The handler's thread or process does not start. The record is not at fault."""
 
 
 def decision_of(error: BaseException | None) -> Decision | None:
-    """Return what a handler has decided with this exception, as an object that can be pickled."""
+    """Return the Reject, Retry, Pause, Postpone or NotCalled that `error` stands for, or None.
+
+    The result is a plain copy, which can be pickled. Exception groups are searched too.
+    """
     match error:
         case HandlerFailed():
             return error.decision
@@ -191,7 +201,10 @@ def is_async(handler: Handler) -> bool:
 
 
 def may_be_async(handler: Handler) -> bool:
-    """Like `is_async`, also behind decorators, of which only a call shows what they return."""
+    """Return whether the handler, or a function that it wraps, is an `async def`.
+
+    Only a call shows whether a decorator really returns an awaitable.
+    """
     if isinstance(handler, partial):
         return may_be_async(handler.func)
     wrapped = (getattr(each, "__wrapped__", None) for each in _with_call(handler))

@@ -50,7 +50,10 @@ START_TIMEOUT_S: Final = 60.0
 START_ATTEMPTS: Final = 3
 END_TIMEOUT_S: Final = 5.0
 CRASH_TIMEOUT_S: Final = 1.0
-"""The time in which a child exits that has closed the pipe; its own children may hide the exit."""
+"""How long to wait for a child to exit after it has closed the pipe.
+
+The wait is limited, because processes that the child has started can hide its exit.
+"""
 
 PROCESS_NAME: Final = "minikafka-handler"
 
@@ -59,7 +62,7 @@ _LOCK: Final = threading.Lock()
 """Held while a child is started or reaped, which is not safe in several threads at once."""
 
 Failure = tuple[FailureReport, Decision | None]
-"""The report of an exception, and what the handler has decided with it."""
+"""An exception of the handler as text, and the Retry, Reject or the like that it stands for."""
 Outcome = tuple[object, Failure | None]
 """The handler's result, if the worker needs it, and its failure."""
 
@@ -158,7 +161,7 @@ class HandlerProcess:
         return result
 
     def prepare_next(self) -> None:
-        """Replace a child that has had its number of calls; it exits as at a stop."""
+        """If the child has made `max_calls` calls, let it exit cleanly and start a new one."""
         if self._call_count == self._max_calls:
             self._end()
             if not self._is_abandoned:
@@ -176,7 +179,11 @@ class HandlerProcess:
         self._end()
 
     def _send(self, data: bytes | None, ask: Ask | None = None) -> Connection:
-        """Send to a child that is ready; replace one that has exited while it was idle."""
+        """Send `data` to the child, and return its pipe; first start a new child if there is none.
+
+        `ask` is called just before sending. With None as `data`, this only waits until the child is
+        ready. Raises CannotStartHandler if the child exits START_ATTEMPTS times.
+        """
         status = ""
         for _ in range(START_ATTEMPTS):
             try:
@@ -226,7 +233,10 @@ class HandlerProcess:
         return child
 
     def _end(self, grace_s: float = END_TIMEOUT_S) -> str:
-        """Wait for the child to exit, then kill it; return its exit status as text."""
+        """Close the pipe, and kill the child unless it exits within `grace_s`.
+
+        Returns its exit status as text.
+        """
         if self._child is None:
             return ""
         (process, connection), self._child = self._child, None

@@ -19,7 +19,7 @@ from ..record import ConsumerRecord
 
 
 class Work:
-    """An admitted record that is not done."""
+    """A record that the worker has taken from its consumer and has not finished, with its state."""
 
     __slots__ = (
         "admitted_s",
@@ -47,7 +47,7 @@ class Work:
         self.pauses = 0
         """How often the handler has raised Pause."""
         self.outage = 0
-        """The number of the outage in which it first did so."""
+        """How many outages had ended when the handler first raised Pause for this record."""
         self.is_running = False
         """Whether it was taken, and is neither done nor backing off."""
         self.is_overdue = False
@@ -57,10 +57,10 @@ class Work:
         self.timeout_s: float | None = None
         """The time limit of a call, instead of that of the worker."""
         self.job = ""
-        """How messages name the job in the record, which may have had other offsets."""
+        """The description of this record's job in log messages; empty for a plain record."""
         self.job_id = ""
         self.task = ""
-        """The task of that job."""
+        """The name of the task that this record's job calls; empty for a plain record."""
 
     def as_fetched(self) -> ConsumerRecord:
         """Return the record as the consumer has returned it."""
@@ -77,14 +77,17 @@ W = TypeVar("W", bound=Work)
 
 
 class InFlight(ABC, Generic[W]):
-    """The records in work of one worker. Times are in seconds of any monotonic clock."""
+    """The records that one worker has taken and not finished: ready, running or backing off.
+
+    Times are in seconds of any monotonic clock.
+    """
 
     def __init__(self, slots: int, max_in_flight: int) -> None:
-        """Start without records."""
+        """At most `slots` records run at once, and at most `max_in_flight` are unfinished."""
         self.slots = slots
         self.max_in_flight = max_in_flight
         self.running: set[W] = set()
-        """The records that occupy a slot."""
+        """The records that count against the concurrency limit, `slots`."""
         self.in_flight: int = 0
         """The number of records that are not done, including those that the worker has lost."""
         self._ready: deque[W] = deque()
@@ -101,7 +104,10 @@ class InFlight(ABC, Generic[W]):
         """Return False if another worker may have got this record."""
 
     def done_late(self, work: W) -> None:
-        """Remove a record that was finished after the worker lost it; skip it if it returns."""
+        """Remove a record that was finished after the worker lost its partition or its lock.
+
+        A subclass remembers it, so that it is not handled again if this worker gets it again.
+        """
         self.done(work)
 
     @property
@@ -120,7 +126,7 @@ class InFlight(ABC, Generic[W]):
         return work
 
     def prefer(self, is_wanted: Callable[[W], bool]) -> bool:
-        """Make the first ready record of this kind the next one; return whether there is one."""
+        """Move the first ready record that `is_wanted` to the front; False if there is none."""
         work = next(filter(is_wanted, self._ready), None)
         if work is not None:
             self._ready.remove(work)
@@ -144,15 +150,24 @@ class InFlight(ABC, Generic[W]):
         self._ready.append(work)
 
     def leave_slot(self, work: W) -> None:
-        """Free the slot of a record that is not done, such as one that becomes a dead letter."""
+        """Stop counting an unfinished record against the concurrency limit.
+
+        Another record can then run while, for example, this one's dead letter is written.
+        """
         self.running.discard(work)
 
     def await_receipt(self, work: W) -> None:
-        """Free the slot of a record that is done as soon as its receipt is stored."""
+        """Let another record run while this one waits for its receipt to be stored.
+
+        A receipt is the record in which a queue notes that a job has ended.
+        """
         self.leave_slot(work)
 
     def set_aside(self, work: W) -> None:
-        """Let a record without a slot wait for `take_up`; it is handed back like a waiting one."""
+        """Let a record wait until `take_up`, because its dead letter cannot be written now.
+
+        Meanwhile it does not count as running, so a rebalance or a stop can give it back.
+        """
         work.is_running = False
         if self.owns(work):
             self._aside.add(work)
@@ -160,7 +175,10 @@ class InFlight(ABC, Generic[W]):
             self.done(work)
 
     def take_up(self, work: W) -> bool:
-        """Count a record as running again, without a slot; False if it was removed meanwhile."""
+        """End the wait that `set_aside` began; return False if the record was removed meanwhile.
+
+        The record counts as running again, but not against the concurrency limit.
+        """
         if work in self._aside:
             self._aside.remove(work)
             work.is_running = True
@@ -181,11 +199,11 @@ class InFlight(ABC, Generic[W]):
         heappush(self._backing_off, (at_s, next(self._sequence), work))
 
     def postponed(self) -> list[W]:
-        """Return the records that back off or are set aside."""
+        """Return the records that wait for a retry, or for their dead letter to be written."""
         return [*(work for _, _, work in self._backing_off), *self._aside]
 
     def make_due(self, now_s: float) -> None:
-        """Make records ready after their backoff."""
+        """Move the records whose backoff has ended to the front of the ready queue."""
         while self._backing_off and self._backing_off[0][0] <= now_s:
             self._ready.appendleft(heappop(self._backing_off)[2])
 

@@ -1,5 +1,8 @@
 """Decides when a worker starts no handlers: after a failure, and in an outage. PURE.
 
+An *outage* begins when a handler raises Pause, because a service that it needs is down. A *probe*
+is a call with a single record that tests whether the outage is over.
+
     working ──a handler raises Pause──> waiting ──backoff is over──> probing with one record
        ^                                   ^──────── it fails ──────────┤
        └───────────────────── it succeeds, or raises Reject ────────────┘
@@ -21,7 +24,7 @@ Hold = Literal["operator", "cluster"]
 """An operator has paused the worker's queue, or the worker cannot find out whether one has."""
 
 PROBE_S: Final = 10.0
-"""If a probe takes longer, the next one starts: it may be a long job, which must delay no other."""
+"""If a paused worker's trial call takes longer, another starts: the first may be a long job."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,21 +37,25 @@ class Backoff:
     """Returns a number from 0 to 1."""
 
     def delay_s(self, failures: int) -> float:
-        """Return the delay after a failure that follows this many others."""
+        """Return the backoff in seconds; `failures` is the number of failures before this one."""
         longest_s = min(self.first_s * 2.0 ** min(failures, 30), self.max_s)
         return longest_s * (0.5 + self.random() / 2)
 
 
 @dataclass(slots=True)
 class _Schedule:
-    """When the next probe may start, and how many have failed."""
+    """When a paused worker may make its next trial call (probe), and how many have failed."""
 
     at_s: float = 0.0
     failures: int = 0
 
 
 class Pauses(Generic[W]):
-    """Whether a worker is paused, by its program, with its queue, or by an outage."""
+    """Whether a worker is paused, and when it tests whether it can continue.
+
+    The program can pause it, an operator can pause its queue, or a handler can raise Pause. The
+    last is an outage: the worker then makes single calls, probes, until one succeeds.
+    """
 
     def __init__(self, records: InFlight[W], backoff: Backoff) -> None:
         """Start without a pause."""
@@ -56,50 +63,59 @@ class Pauses(Generic[W]):
         self._records = records
         self._backoff = backoff
         self.is_requested = False
-        """Whether the program has paused the worker, or its queue holds it."""
+        """Whether the program has paused the worker, or its queue is paused or may be."""
         self.reason = ""
         """The error with which the present outage has begun."""
         self._hold: Hold | None = None
         self._is_by_program = False
         self._probes: dict[W, float] = {}
-        """The probes of this outage that have not ended, and their start."""
+        """The unfinished trial calls of this outage, each with the time at which it started."""
         self._is_outage = False
         self._outage = 0
-        """The number of outages that a probe has ended."""
+        """The number of outages (pauses that a handler raised) that a successful call has ended."""
         self._held_until_s = 0.0
-        """No probe starts before this time, which a handler has set with `after_s`."""
+        """No trial call starts before this time, which a handler has set with `Pause(after_s=)`."""
         self._any, self._untried = _Schedule(), _Schedule()
-        """For a probe with any record, and with one that has never raised Pause."""
+        """When the next trial call may start: with any record, or one that never raised Pause."""
 
     def pause(self) -> None:
-        """Start nothing until `resume`, not even a probe."""
+        """Pause for the program: start no call until `resume`, not even to test for recovery."""
         self._is_by_program = True
         self._update()
 
     def resume(self) -> None:
-        """End the program's pause, and an outage."""
+        """End the pause that `pause` began, and any that a handler began by raising Pause."""
         self._is_by_program = False
         self._end_outage()
 
     def hold(self, cause: Hold | None) -> None:
-        """Start nothing until the next call with None, whatever the program and probes say."""
+        """Pause the worker because its queue is paused, or may be; None ends this pause.
+
+        Neither `resume` nor a successful call ends it.
+        """
         self._hold = cause
         self._update()
 
     @property
     def causes(self) -> dict[str, str]:
-        """All that pauses the worker now, each with its reason if it has one."""
+        """Why the worker is paused now: any of "operator", "cluster", "program" and "task".
+
+        The value for "task" is the error that a handler raised. The other values are empty.
+        """
         causes = filter(None, (self._hold, "program" if self._is_by_program else None))
         return dict.fromkeys(causes, "") | ({"task": self.reason} if self._is_outage else {})
 
     @property
     def first_try_at_s(self) -> float:
-        """In an outage, the earliest time for a probe with a record that has never raised Pause."""
+        """In an outage, the earliest time for a trial call with a record that never paused it."""
         probes_end_s = (at_s + PROBE_S for work, at_s in self._probes.items() if work.is_running)
         return max(self._held_until_s, self._untried.at_s, *probes_end_s)
 
     def take_probe(self, now_s: float) -> W | None:
-        """While paused, return the record to probe with, if it is time for one."""
+        """While paused, take and return the record for a call that tests whether to continue.
+
+        Returns None if no such call is due, or if a handler's Pause is not the only cause.
+        """
         if self.is_requested or now_s < self._held_until_s:
             return None
         # A probe that was taken back before it started has no result.
@@ -115,7 +131,10 @@ class Pauses(Generic[W]):
         return work
 
     def forbids(self, work: W) -> bool:
-        """While paused, return whether a record that was taken must not start; a probe may."""
+        """While paused, return whether a record that was about to run must not start after all.
+
+        In an outage, the records chosen for trial calls (probes) may start.
+        """
         return self.is_requested or (self._is_outage and work not in self._probes)
 
     def is_alone(self, work: W) -> bool:
@@ -123,7 +142,10 @@ class Pauses(Generic[W]):
         return work.pauses > 0 and work.outage < self._outage
 
     def begin_outage(self, now_s: float, reason: str = "") -> float | None:
-        """Pause, and return the time until the first probe; None if the outage is known."""
+        """Pause the worker because a handler raised Pause; return the seconds until a trial call.
+
+        Returns None if the worker is already paused for this cause.
+        """
         if self._is_outage:
             return None
         self.is_paused = self._is_outage = True
@@ -131,7 +153,7 @@ class Pauses(Generic[W]):
         return self._wait(now_s, self._any, self._untried)
 
     def requeue(self, work: W, now_s: float, after_s: float | None) -> float | None:
-        """Queue a record that has raised Pause; return how long it waits, unless it is ready."""
+        """Queue a record again that has raised Pause; return its delay in seconds, or None."""
         if not self.is_alone(work):
             work.outage = self._outage
             if after_s is not None:  # It replaces the backoff.
@@ -147,7 +169,10 @@ class Pauses(Generic[W]):
         return after_s
 
     def call_failed(self, work: W, now_s: float) -> float | None:
-        """Return the time until the next probe if this call was a probe, and otherwise None."""
+        """Note a failed call. If it was a trial call in an outage, return the delay until the next.
+
+        Returns None for any other call.
+        """
         if self._probes.pop(work, None) is None:
             return None
         if _is_untried(work):
@@ -155,13 +180,13 @@ class Pauses(Generic[W]):
         return self._wait(now_s, self._any)
 
     def call_succeeded(self, work: W) -> None:
-        """End the outage if this call was a probe."""
+        """Note a successful call. If it was a trial call in an outage, end the worker's pause."""
         if work in self._probes:
             self._outage += 1
             self._end_outage()
 
     def call_skipped(self, work: W) -> None:
-        """Let another record probe in place of this one."""
+        """Note that a record was not called, so that another can make the outage's trial call."""
         self._probes.pop(work, None)
 
     def _update(self) -> None:
@@ -169,7 +194,7 @@ class Pauses(Generic[W]):
         self.is_paused = self.is_requested or self._is_outage
 
     def _wait(self, now_s: float, *schedules: _Schedule) -> float:
-        """Put off these kinds of probes; return the shortest delay."""
+        """Delay each schedule's next trial call by its backoff; return the shortest delay."""
         for schedule in schedules:
             schedule.at_s = now_s + self._backoff.delay_s(schedule.failures)
             schedule.failures += 1

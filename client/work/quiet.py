@@ -4,7 +4,7 @@ from typing import Final
 
 QUIET_AFTER_S: Final = 3.0
 QUIET_TURN_MS: Final = 2000
-"""How long a quiet loop waits for records. They end the wait at once, but a stop may not."""
+"""How long an idle loop waits for records. A record ends the wait at once; a stop may not."""
 
 
 class Quiet:
@@ -16,7 +16,7 @@ class Quiet:
         self._since_s: float | None = None
 
     def note(self, now_s: float, *, is_busy: bool) -> bool:
-        """Note what the loop is doing, and return `is_quiet`."""
+        """Note whether the loop has work now; return whether it has had none for QUIET_AFTER_S."""
         if is_busy or self._since_s is None:
             self._since_s = now_s
         self.is_quiet = now_s - self._since_s >= QUIET_AFTER_S

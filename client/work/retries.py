@@ -20,7 +20,7 @@ class Tries(NamedTuple):
     allowed: int
     backoff: Backoff
     are_attempts: bool = True
-    """False for the tries of workers that do not have the job's task."""
+    """False if these tries do not use up attempts, because the worker lacked the job's task."""
 
     def delay_s(self) -> float:
         """Return the backoff before the next try."""
@@ -31,24 +31,35 @@ class RetryPolicy(Protocol):
     """What the dispatcher asks before a call of the handler, and after a failed one."""
 
     TRACES_FIRST_FAILURE: ClassVar[bool]
-    """Whether the first failure logs its traceback, because the last one may be a day later."""
+    """Whether to log the traceback of the first failure: the last may come only a day later."""
 
     def prepare(self, work: Work) -> None:
         """Give a record its name, its earlier failures and its time limit, before a call."""
         ...
 
     def tries_of(self, work: Work, decision: Decision | None) -> Tries:
-        """Return the tries of a record, including the one that has just ended in this way."""
+        """Return the record's tries so far, their limit and the backoff, after a failed call.
+
+        The count includes that call. `decision` is the Retry or the like that it raised, if any.
+        """
         ...
 
     def store(
         self, work: Work, delay_s: float, error: BaseException
     ) -> Coroutine[Any, Any, bool] | None:
-        """Return the write of the next attempt; without one, or if it fails, the record stays."""
+        """Return a coroutine that stores the record in the cluster, for a retry after `delay_s`.
+
+        If this returns None, or the coroutine returns False, the record waits in the worker
+        instead.
+        """
         ...
 
     def postpone(self, work: Work, delay_s: float) -> Coroutine[Any, Any, bool] | None:
-        """Return the write of the same attempt for a later time, as `store` does."""
+        """Return a coroutine that stores the record for a later call, without using an attempt.
+
+        If this returns None, or the coroutine returns False, the record waits in the worker
+        instead.
+        """
         ...
 
     async def close(self) -> None:
@@ -58,7 +69,7 @@ class RetryPolicy(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class RetriesInMemory:
-    """All records have the same limits, and back off in the worker."""
+    """The retry policy of a plain worker: one limit for all records, which wait in its memory."""
 
     TRACES_FIRST_FAILURE: ClassVar[bool] = False
 
@@ -73,10 +84,10 @@ class RetriesInMemory:
         return Tries(work.failures + 1, self.max_attempts, self.backoff)
 
     def store(self, work: Work, delay_s: float, error: BaseException) -> None:
-        """Write nothing."""
+        """Return None, so that the record waits for its retry in the worker's memory."""
 
     def postpone(self, work: Work, delay_s: float) -> None:
-        """Write nothing."""
+        """Return None, so that the postponed record waits in the worker's memory."""
 
     async def close(self) -> None:
         """Do nothing."""

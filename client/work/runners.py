@@ -174,7 +174,7 @@ class Runner(Protocol):
         ...
 
     def interrupt(self) -> None:
-        """In a signal handler: raise CancelledError if the signal has interrupted a handler."""
+        """Raise CancelledError if a handler is running in this thread; for a signal handler."""
         ...
 
     async def close(self) -> None:
@@ -193,8 +193,9 @@ def make_runner(
 ) -> Runner:
     """Return the runner for `concurrency`; call this in the running event loop.
 
-    With `starts`, the runner asks it immediately before each call.
-    Without `needs_results`, the result of a handler in another process is dropped there.
+    `finished` is called after each call of the handler. `starts`, if given, is asked just before
+    each call whether it may start. A child process sends the handler's result back only with
+    `needs_results`.
     """
     call = partial(ThreadCall, handler, worker_context(), asyncio.get_running_loop(), timeout_s)
     match concurrency:
@@ -236,7 +237,7 @@ class TaskRunner:
         finished: Finished,
         starts: Starts | None = None,
     ) -> None:
-        """Call this in the running event loop; `timeout_s` stops only a handler that awaits."""
+        """Call this in the running event loop. `timeout_s` cannot stop a handler that blocks."""
         self._handler = handler
         self._timeout_s = timeout_s
         self._finished = finished
@@ -266,7 +267,10 @@ class TaskRunner:
         return works
 
     def interrupt(self) -> None:
-        """End a handler that blocks the event loop, if the signal has interrupted one."""
+        """Raise CancelledError if a handler is running now; for use in a signal handler.
+
+        This is the only way to end a handler that blocks the event loop.
+        """
         task = asyncio.current_task(self._loop)
         if task is not None and self._tasks.get(task) is not None:
             raise asyncio.CancelledError
@@ -354,7 +358,7 @@ class Call(Protocol):
 
     @property
     def start_error(self) -> CannotStartHandler | None:
-        """Why the child process has not started when this object was created."""
+        """The error if the child process could not be started when this object was created."""
 
     def __call__(
         self, record: ConsumerRecord, attempt: int, timeout_s: float | None, ask: Ask | None
@@ -362,7 +366,7 @@ class Call(Protocol):
         """Return the handler's result, or raise its error; `timeout_s` replaces the usual limit."""
 
     def prepare_next(self) -> None:
-        """Do what may take long between two calls, while other threads take the records."""
+        """Do slow upkeep between two calls, such as replacing the child process."""
 
     def abandon(self) -> None:
         """From another thread: stop a call that is running, if that is possible."""

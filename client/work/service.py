@@ -21,7 +21,7 @@ HANDLERS: Final = 10
 MAX_IN_FLIGHT: Final = 1000
 STOP_TIMEOUT_S: Final = 300.0
 REJOIN_S: Final = 60.0
-"""How much longer than its stop timeout the group waits for a member: it has to commit and join."""
+"""What `max.poll.interval.ms` adds to the stop timeout, so that a worker can commit and rejoin."""
 
 log = logging.getLogger("minikafka.worker")
 

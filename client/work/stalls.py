@@ -11,14 +11,14 @@ LOG_EVERY_S: Final = 60.0
 
 
 class StallLog:
-    """Logs the stalls of one worker, at most once in LOG_EVERY_S."""
+    """Warns that a partition is stalled by retries or a long job, at most once in LOG_EVERY_S."""
 
     def __init__(self) -> None:
-        """Start without a pause."""
+        """Let the first warning be logged at once."""
         self._quiet_until_s = 0.0
 
     def note(self, name: TopicPartition, count: int, limit: str, now_s: float) -> None:
-        """Note that `count` records wait for a retry, and `limit` keeps the next ones out."""
+        """Warn that `count` records wait for a retry, and the setting `limit` admits no others."""
         if now_s >= self._quiet_until_s:
             self._quiet_until_s = now_s + LOG_EVERY_S
             log.warning(
@@ -28,7 +28,11 @@ class StallLog:
             )
 
     def note_running(self, job: str, window: str, now_s: float) -> None:
-        """Note that the window of a share group is full behind a job that still runs."""
+        """Warn that a share group delivers no more records of a partition until `job` has ended.
+
+        `window` names the config that limits how far deliveries may run ahead of the oldest
+        unfinished record.
+        """
         if now_s >= self._quiet_until_s:
             self._quiet_until_s = now_s + LOG_EVERY_S
             log.warning(

@@ -17,18 +17,27 @@ from .in_flight import Work
 from .real_time import monotonic_s
 
 Rule = Callable[[Work, float], bool]
-"""Gets a record and the moment at which its call was ready; returns False for "not yet"."""
+"""Decides whether a record's call may start, given the time since which it has been ready.
+
+Returns False if the call has to wait, and raises NotStarted if it must not start.
+"""
 
 
 class NotStarted(Exception):
-    """The rule has refused the call, and has set `Work.began_s` to 0, as it is during a wait."""
+    """A record's call was refused at the last moment, for example because of a pause or a stop.
+
+    `Work.began_s` is then 0, which tells the dispatcher that the handler was not called.
+    """
 
 
 class Starts:
-    """The records of one runner that are about to start."""
+    """Makes a task or thread wait, just before it calls the handler, until that is allowed."""
 
     def __init__(self, may_call: Rule, answer_lasts_s: float) -> None:
-        """`may_call` is called in any thread, and raises NotStarted for "no"."""
+        """`may_call` returns True to start a call, False to wait, and raises NotStarted to refuse.
+
+        It is called in any thread. Its answer is valid for `answer_lasts_s`.
+        """
         self.may_call = may_call
         self._answer_lasts_s = answer_lasts_s
         self._for_threads, self._for_tasks = threading.Event(), asyncio.Event()
@@ -36,7 +45,7 @@ class Starts:
         """When the first task has continued after the last `wake`."""
 
     def wait_in_thread(self, work: Work) -> None:
-        """Block until the handler has to be called; raises NotStarted."""
+        """Block until the record's call may start; raises NotStarted if it is refused."""
         ready_s = work.began_s = monotonic_s()
         news = self._for_threads  # Taken before the question, so that no `wake` is missed.
         while not self.may_call(work, ready_s):
@@ -45,7 +54,7 @@ class Starts:
             news, work.began_s = self._for_threads, monotonic_s()
 
     async def wait_in_task(self, work: Work) -> None:
-        """Return when the handler has to be called; raises NotStarted."""
+        """Wait until the record's call may start; raises NotStarted if it is refused."""
         ready_s = work.began_s = monotonic_s()
         while not self.may_call(work, ready_s):
             work.began_s = 0.0
@@ -58,7 +67,7 @@ class Starts:
                 ready_s = now_s
 
     def wake(self) -> None:
-        """Let the waiting records ask again; call this in the event loop."""
+        """Let the waiting tasks and threads check again if they may start; call it in the loop."""
         events = self._for_threads, self._for_tasks
         self._for_threads, self._for_tasks = threading.Event(), asyncio.Event()
         self._woken_s = 0.0

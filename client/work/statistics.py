@@ -9,7 +9,7 @@ from ...hosting.durations import Durations
 MAX_FAILURE_KINDS: Final = 500
 MAX_NAME_CHARACTERS: Final = 200
 LATE_ATTEMPT: Final = 5
-"""The failures of this attempt and of all later ones are counted together."""
+"""From this attempt number on, failures are counted under one label, "5+"."""
 
 
 @dataclass(slots=True)

@@ -16,13 +16,17 @@ log = logging.getLogger("minikafka.client.worker")
 
 FIRST_BACKOFF_S: Final = 0.25
 OUTAGE_BACKOFF_S: Final = 1.0
-"""The longest backoff after an error that passes by itself."""
+"""The longest backoff after a retriable error, such as a broker that is down."""
 MAX_BACKOFF_S: Final = 30.0
 LOG_AGAIN_S: Final = 300.0
 
 
 class SideTask(NamedTuple):
-    """For messages: what a task does, and the options of `minikafka acl add` that allow it."""
+    """Work that a worker does beside calling handlers, such as writing dead letters.
+
+    Both fields are for log messages. `action` says what the work is, and `role` has the options of
+    `minikafka acl add` that permit it.
+    """
 
     action: str
     role: str
@@ -36,7 +40,10 @@ class _Failure(NamedTuple):
 
 
 class Supervisor:
-    """The failures of the side tasks of one worker."""
+    """Counts and logs the failures of a worker's background work, and keeps their backoffs.
+
+    Such work moves delayed jobs or writes dead letters, for example.
+    """
 
     def __init__(self, count: Callable[[], None]) -> None:
         """`count` is called for each failure."""
@@ -85,7 +92,7 @@ class Supervisor:
 
 
 def _remedy(task: SideTask, error: Exception) -> str:
-    """Return the end of a message; other errors have their remedy in their own text."""
+    """Return advice to append to the message of an authorization error; "" for other errors."""
     if isinstance(error, KafkaError) and error.code.name.endswith("_AUTHORIZATION_FAILED"):
         return f" (to allow it, grant the role `minikafka acl add {task.role}`)"
     return ""

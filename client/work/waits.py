@@ -1,4 +1,4 @@
-"""The waits of a worker that stops: each has a deadline, and `hurry` shortens all of them."""
+"""The waits of a stopping worker: each has a deadline, and `cut_short` shortens all of them."""
 
 import asyncio
 import contextlib
@@ -6,21 +6,21 @@ import math
 from collections.abc import AsyncGenerator
 from typing import Final
 
-HURRIED_S: Final = 1.0
-"""The longest wait after `hurry`: enough for a request to a broker that works."""
+SHORT_WAIT_S: Final = 1.0
+"""The longest wait after `cut_short`: enough for a request to a broker that works."""
 
 
 class Waits:
     """Limits the time of `async with` blocks."""
 
     def __init__(self) -> None:
-        """Start without hurry."""
+        """Until `cut_short` is called, each block is limited only by its own deadline."""
         self._longest_s = math.inf
         self._limits: set[asyncio.Timeout] = set()
 
     @contextlib.asynccontextmanager
     async def until(self, deadline_s: float = math.inf) -> AsyncGenerator[None]:
-        """Cancel the block at this time of the event loop, and continue after it."""
+        """Cancel the `async with` block at `deadline_s`, in loop time, without raising an error."""
         limit = asyncio.timeout(None)
         try:
             async with limit:
@@ -33,15 +33,15 @@ class Waits:
         finally:
             self._limits.discard(limit)
 
-    def hurry(self) -> None:
-        """Let each block, present or future, take at most HURRIED_S from now on."""
-        self._longest_s = HURRIED_S
+    def cut_short(self) -> None:
+        """Limit each running or future `until` block to SHORT_WAIT_S more, for a quick stop."""
+        self._longest_s = SHORT_WAIT_S
         for limit in self._limits:
             if not limit.expired():
                 self._shorten(limit, limit.when() or math.inf)
 
     def shortened(self, wait_s: float) -> float:
-        """Return the time that a wait may take now."""
+        """Return `wait_s`, or at most SHORT_WAIT_S once `cut_short` was called."""
         return min(wait_s, self._longest_s)
 
     def _shorten(self, limit: asyncio.Timeout, deadline_s: float) -> None:

@@ -46,12 +46,15 @@ from ..formats.instructions import Import
 from .stored import Records, StoredQueue
 
 MARK: Final = "minikafka-copied", b""
-"""The first header of a copied job; the last ones have a meaning in steps and letters."""
+"""The header that marks a copied job.
+
+It comes first, because the last headers have a meaning in delayed jobs and dead letters.
+"""
 BATCH_BYTES: Final = 256 << 10
 
 
 class NewOffsets:
-    """The offsets that the records of one partition have got in the copy."""
+    """Maps the offsets of one partition at the source to the offsets of their copies."""
 
     def __init__(self, start: int) -> None:
         """`start` is the end of the partition at the destination, before the copy."""
@@ -60,7 +63,7 @@ class NewOffsets:
         self._old_ends, self._new_ends = array("q", [-1]), array("q", [start])
 
     def add(self, old: int, new: int) -> None:
-        """Note the next record."""
+        """Note that the record at offset `old` was copied to `new`; call in ascending order."""
         if (old, new) == (self._old_ends[-1], self._new_ends[-1]):
             self._old_ends.pop()
             self._new_ends.pop()
@@ -112,7 +115,10 @@ class QueueDestination(StoredQueue):
             raise KafkaError.of(error.code, f"at the destination: {error}") from error
 
     async def copy(self, on_progress: Callable[[int, int], None]) -> CopyResult:
-        """Copy what `check` has loaded; `on_progress` gets the offsets done, and their total."""
+        """Replace the queue at the destination with the source's; call `check` first.
+
+        `on_progress` gets the number of offsets copied so far, and their total.
+        """
         try:
             await self._create_topics()
             await self._clear()
@@ -140,7 +146,11 @@ class QueueDestination(StoredQueue):
             )
 
     async def _check_unused(self) -> None:
-        """Raise ValueError unless all that the copy would delete is an unused earlier copy."""
+        """Raise ValueError if copying would destroy or repeat jobs at the destination.
+
+        The queue there must have no workers, and be empty or an earlier copy from which no job has
+        run.
+        """
         queue = f"queue {self.name!r} at the destination"
         remedy = "To replace it, run `minikafka queue delete` there"
         if self.worker_count:
@@ -177,7 +187,7 @@ class QueueDestination(StoredQueue):
                 raise
 
     async def _wanted_topics(self) -> list[SideTopic]:
-        """Return the source's topics, as durable as the destination allows."""
+        """Return the topics to create at the destination, modelled on those of the source."""
         topics = self.source.topics
         found = await self.source.describe_configs([*map(ConfigResource.topic, topics)])
         wanted: list[SideTopic] = []
@@ -199,7 +209,7 @@ class QueueDestination(StoredQueue):
         await keep_all(network, self.owned.jobs, self._timeout_ms)
 
     async def _wait_for(self, topic: str) -> None:
-        """A busy broker of Apache Kafka learns of a new topic seconds after its creation."""
+        """Wait until the brokers know a new topic, which can take seconds; raises KafkaTimeout."""
         network = self._require_running()
         deadline_ms = network.now_ms() + self._timeout_ms
         while (await look_up(network, [topic], self._timeout_ms))[topic].error_code:
@@ -208,7 +218,10 @@ class QueueDestination(StoredQueue):
             await asyncio.sleep(network.settings.retry_backoff_ms / 1000)
 
     async def _to_clear(self) -> dict[TopicPartition, int]:
-        """Return the ends of what a copy replaces. In the other topics, later records prevail."""
+        """Return the end offsets of the destination's partitions that must be emptied for a copy.
+
+        The other topics are left as they are, because there the later records prevail.
+        """
         ends = {name: self.offsets[name].stop for name in self._with_jobs(self)}
         channel = TopicPartition(self.owned.delayed, CHANNEL)
         kept = await self._kept(self.topics, [channel.topic])
@@ -216,7 +229,10 @@ class QueueDestination(StoredQueue):
         return {name: end for name, end in ends.items() if end}
 
     async def _clear(self) -> None:
-        """Delete only below the offsets that `check` has seen: a job may have arrived since."""
+        """Delete an earlier copy at the destination, and note where the new one begins.
+
+        Only the offsets that `check` has seen are deleted, because a job may have arrived since.
+        """
         ends = await self._to_clear()
         start = sum(each.stop for each in self.job_offsets.values())
         self._new = {e: NewOffsets(self.offsets.get(e, range(0)).stop) for e in self.source.offsets}
@@ -256,7 +272,7 @@ class QueueDestination(StoredQueue):
         await send_instructions(self._options(), owned.jobs, instructions)
 
     def _resend_entries(self) -> Iterator[bytes]:
-        """Yield results without claims, which mark the resent letters at their new offsets."""
+        """Return resend log entries that mark the resent dead letters at their new offsets."""
         source, letters = self.source, self.owned.letters
         log, empty = ResendLog(self.topics[letters].id), ResendLog(b"")
         for batch in source.resent.beyond(empty):
@@ -277,7 +293,11 @@ class QueueDestination(StoredQueue):
                 await self._write([self._with_new_checkpoint(each) for each in records])
 
     def _with_new_checkpoint(self, record: ConsumerRecord) -> ConsumerRecord:
-        """Translate a record of the hook log. A mark names its job by an id, which stays."""
+        """Return a record of the log of `on_dead` hooks, with its offsets translated for the copy.
+
+        Only checkpoints have offsets. Other records name a job by its id, and are returned
+        unchanged.
+        """
         if record.key != CHECKPOINT_KEY or (old := parse_checkpoint(record.value)) is None:
             return record
         ends, letters = old.ends, self.source.topics.get(self.owned.letters)
@@ -311,7 +331,7 @@ class QueueDestination(StoredQueue):
         return self._new[TopicPartition(topic, partition)].translate(offset)
 
     def _with_jobs(self, side: StoredQueue) -> list[TopicPartition]:
-        """Return the partitions of jobs, letters and receipts."""
+        """Return the partitions with jobs of any state: waiting, delayed, dead or finished."""
         return [*side.job_offsets, *(e for e in side.offsets if e.topic == self.owned.receipts)]
 
     @property

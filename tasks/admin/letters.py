@@ -1,4 +1,4 @@
-"""The dead letters of cancelled jobs. A cancellation discards a dead job, but its letter stays."""
+"""Resends dead letters, except those of cancelled jobs, which stay in their topic."""
 
 from collections.abc import Container
 from typing import Any, NamedTuple
@@ -9,7 +9,7 @@ from ...protocol.envelope import id_in
 
 
 class Resent(NamedTuple):
-    """The counts of a `ResendResult`, and that of the letters of cancelled jobs."""
+    """How many dead letters were resent now, resent before, and skipped as cancelled."""
 
     resent: int
     already_resent: int

@@ -35,7 +35,10 @@ _Filter = Callable[[Records], Records]
 
 
 class StoredQueue(QueueAdmin):
-    """An admin client for one task queue. Its attributes are those of the last `look` or `load`."""
+    """An admin client that reads or deletes all that one task queue has stored.
+
+    Its attributes describe the queue at the last call of `look` or `load`.
+    """
 
     def __init__(self, topic: str, **options: Any) -> None:
         """`topic` is that of the jobs, and the options are those of a `QueueAdmin`."""
@@ -43,12 +46,15 @@ class StoredQueue(QueueAdmin):
         self.name = queue_name(topic)
         self.owned = owned_by(topic)
         self.topics: Topics = {}
-        """The owned topics that exist."""
+        """The queue's topics that exist."""
         self.group: GroupKind | None = None
         self.offsets: dict[TopicPartition, range] = {}
-        """From the first unfinished record to the end, in all partitions but the channel."""
+        """For each partition, the offsets from the first unfinished record to the end.
+
+        The partition for operators' instructions is left out.
+        """
         self.finished_count = 0
-        """The finished jobs within these offsets."""
+        """The number of jobs within `offsets` that are finished already."""
         self.instructions = Instructions()
         self.resent = ResendLog(b"")
         self.checkpoint: Checkpoint | None = None
@@ -71,7 +77,7 @@ class StoredQueue(QueueAdmin):
         return {name: each for name, each in self.offsets.items() if name.topic in names}
 
     async def look(self) -> None:
-        """Find the topics and the workers; raises KafkaError if this user may not see some."""
+        """Update `topics` and `group`; raises KafkaError if this user may not describe a topic."""
         found = await look_up(self._require_running(), self.owned, self._timeout_ms)
         codes = {name: found[name].error_code for name in self.owned}
         self._refuse(("describe", name) for name, code in codes.items() if code in DENIED)
@@ -86,7 +92,7 @@ class StoredQueue(QueueAdmin):
         self._refuse((operation, name) for name, operation in denied)
 
     async def load(self) -> None:
-        """Also find out what is unfinished, and read the bookkeeping; raises KafkaError."""
+        """Read the queue's topics, unfinished offsets, instructions and logs; raises KafkaError."""
         await self.look()
         await self.require(dict.fromkeys(self.topics, ("read",)))
         owned = self.owned
@@ -117,7 +123,7 @@ class StoredQueue(QueueAdmin):
                     yield unfinished(each)
 
     def state_of(self, record: ConsumerRecord) -> str:
-        """Return the state of the job in a record from `read`, or "resent" for such a letter."""
+        """Return the state of the job in a record; "resent" for a dead letter that was resent."""
         if record.topic == self.owned.letters and record[1:3] in self.resent:
             return "resent"
         cancelled = self.instructions.cancelled
@@ -132,7 +138,7 @@ class StoredQueue(QueueAdmin):
         return Counter(map(self.state_of, records))
 
     async def check_deletion(self) -> None:
-        """Call `look`; raise ValueError or KafkaError if `delete` would not succeed."""
+        """Raise ValueError if the queue is missing or has workers, and KafkaError if denied."""
         await self.look()
         if not self.topics:
             raise ValueError(f"found no task queue {self.name!r}")
@@ -154,7 +160,7 @@ class StoredQueue(QueueAdmin):
             raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, text)
 
     async def _skip_finished(self) -> None:
-        """Jobs end in any order, so some after the group's position may be finished too."""
+        """Make `read` skip finished jobs, including those beyond the group's position."""
         topic = self.topics[self.owned.jobs]
         is_share = self.group is not None and self.group.is_share
         for name, each in (await progress_of(self, topic.name, topic.name, is_share)).items():
@@ -186,7 +192,10 @@ class StoredQueue(QueueAdmin):
         return lambda records: [each for each in records if each.offset not in done]
 
     async def _skip_moved(self) -> None:
-        """As for a forwarder, a commit counts only for the topic that its metadata names."""
+        """Make `read` skip the delayed jobs that were moved on, according to committed offsets.
+
+        A commit is ignored if its metadata names another topic id.
+        """
         topic = self.topics[self.owned.delayed]
         steps = [e for e in self.offsets if e.topic == topic.name and e.partition < STEP_COUNT]
         for name, commit in (await self.list_group_offsets(topic.name, steps)).items():

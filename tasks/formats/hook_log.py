@@ -1,4 +1,6 @@
-"""The records in which a queue's workers note how far they have come with hooks. PURE.
+"""The records in which workers note for which dead letters they have enqueued hooks. PURE.
+
+A *hook* is a function from `on_dead`, which a job of its own calls for each dead letter.
 
     key                 value
     start of an id      a mark: the id of a hook's job that was sent
@@ -22,21 +24,25 @@ class TopicEnds(NamedTuple):
     offsets: Mapping[int, int]
 
     def since(self, earlier: "TopicEnds") -> dict[int, range]:
-        """Return the offsets of the records that have arrived, by partition."""
+        """Return, by partition, the offsets that were added since the `earlier` end offsets."""
         starts = earlier.offsets if earlier.topic_id == self.topic_id else dict[int, int]()
         new = {index: range(starts.get(index, 0), end) for index, end in self.offsets.items()}
         return {index: offsets for index, offsets in new.items() if offsets}
 
 
 class Checkpoint(NamedTuple):
-    """The letters from `ends` on need these `hooks`; their marks are at `first_mark` or later."""
+    """How far the dead letters were checked for `on_dead` hooks that still have to be enqueued.
+
+    The letters from `ends` on remain to be checked for these `hooks`. The hook jobs already sent
+    for them are noted in the hook log, from the offset `first_mark` on.
+    """
 
     hooks: frozenset[str]
     first_mark: int
     ends: TopicEnds
 
     def encoded(self) -> bytes:
-        """Return the value of the record."""
+        """Return this checkpoint as JSON, for the value of a record."""
         members = {"hooks": sorted(self.hooks), "first_mark": self.first_mark}
         return json.dumps(members | self.ends._asdict()).encode()
 
@@ -53,7 +59,10 @@ def parse_checkpoint(value: bytes) -> Checkpoint | None:
 
 
 def last_of_each(hooks: frozenset[str], newest_first: Iterable[Checkpoint]) -> Iterator[Checkpoint]:
-    """Yield the checkpoints at which these hooks continue, each with only those that do."""
+    """Yield the newest checkpoint that names each of these hooks.
+
+    Each is reduced to the hooks for which it is the newest.
+    """
     for checkpoint in newest_first:
         if found := hooks & checkpoint.hooks:
             hooks -= found
@@ -61,5 +70,5 @@ def last_of_each(hooks: frozenset[str], newest_first: Iterable[Checkpoint]) -> I
 
 
 def mark_of(job_id: str) -> tuple[bytes, bytes]:
-    """Return the value and the key of a mark."""
+    """Return the value and the key of the record that notes that a hook's job was sent."""
     return job_id.encode(), job_id[:4].encode()

@@ -16,7 +16,7 @@ _HEAD: Final = re.compile(rb"(done|cancelled) (\d{1,10}) (\d{1,14}) (\d{1,14}\.\
 
 
 class Receipt(NamedTuple):
-    """How a job has ended."""
+    """The note of how a job has ended, which a queue with `keep_done` stores for searches."""
 
     outcome: Outcome
     attempt: int
@@ -28,18 +28,21 @@ class Receipt(NamedTuple):
 def receipt_line(
     outcome: Outcome, attempt: int, time_ms: int, duration_ms: float, envelope: bytes
 ) -> bytes:
-    """Return the line of a receipt, with its end. In JSON, a line break is only a space."""
+    """Return the line, with its newline, that records how a job has ended.
+
+    Line breaks in `envelope`, the job's JSON, become spaces, which does not change its meaning.
+    """
     job = envelope.replace(b"\n", b" ")
     return b"%b %d %d %.1f %b\n" % (outcome.encode(), attempt, time_ms, duration_ms, job)
 
 
 def envelope_in(line: bytes) -> bytes:
-    """Return the envelope in a line, without checking the rest."""
+    """Return the job's JSON from a line that records a finished job, without checking the rest."""
     return line[line.find(b"{") :]
 
 
 def parse_receipt(line: bytes) -> Receipt | None:
-    """Return the receipt in a line; None for any other text."""
+    """Parse a line that records how a job has ended; return None for any other text."""
     if (head := _HEAD.match(line)) is None:
         return None
     outcome = "done" if head[1] == b"done" else "cancelled"

@@ -1,5 +1,9 @@
 """The transactional outbox, apart from any framework. docs/outbox.md describes its behaviour.
 
+An *outbox* is a table in the application's database. Jobs and *events* (records for any topic) are
+inserted there, so they commit together with the application's data. A *relay* then sends the
+committed rows to the cluster, and deletes them.
+
     enqueue ──> row in the caller's transaction ──commit──> relay ──> topic of the queue
     publish ──> row in the same table ────────────commit──> relay ──> any topic, in order
 

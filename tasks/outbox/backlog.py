@@ -22,7 +22,7 @@ OLD_S: Final = 60.0
 
 
 class Waiting(NamedTuple):
-    """The rows of one queue, or those of the events."""
+    """How many outbox rows wait for one queue, or as events, and the oldest one's id and time."""
 
     rows: int = 0
     oldest_key: int | None = None
@@ -35,7 +35,7 @@ class Waiting(NamedTuple):
 
 
 class Backlog:
-    """The last count of an outbox, which any thread may read."""
+    """Counts the rows that wait in an outbox table; any thread may read the last count."""
 
     def __init__(self, database: Database) -> None:
         """Nothing connects before `count`."""
@@ -43,7 +43,7 @@ class Backlog:
         self._report = Reports("rows", database)
         self._counted_s = monotonic_s()
         self.waiting = {EVENTS: Waiting()}
-        """By the column `queue`."""
+        """The waiting rows by queue name; the events are under EVENTS."""
 
     @property
     def age_s(self) -> float:
@@ -89,7 +89,7 @@ class Backlog:
         }
 
     def _since_s(self, execute: Execute, queue: str, key: int) -> float:
-        """Return the time in a row; for an invalid row, the time at which it was first counted."""
+        """Return when a row was enqueued; for an invalid row, when it was first counted."""
         envelope = first_value(execute("SELECT envelope FROM $outbox WHERE id = :id", id=key))
         with contextlib.suppress(TypeError, ValueError):
             if queue == EVENTS:

@@ -26,10 +26,13 @@ T = TypeVar("T")
 
 
 class ConnectionThread(threading.Thread):
-    """Runs the calls of one other thread, until one of them is overdue."""
+    """Makes the database calls of one other thread, so that the caller can time out.
+
+    After a timeout, the caller abandons this thread and its connection.
+    """
 
     def __init__(self, close: Callable[[], None], follows_timeout: bool = False) -> None:
-        """The thread calls `close` at its end."""
+        """The thread calls `close` when it ends; `follows_timeout` if it replaces one that hung."""
         super().__init__(name="minikafka connection", daemon=True)
         self.follows_timeout = follows_timeout
         self.is_abandoned = False
@@ -39,7 +42,10 @@ class ConnectionThread(threading.Thread):
         self._deadline_s = 0.0
 
     def call(self, function: Callable[[], T]) -> T:
-        """Return the result of a function, or raise its error; raises TimeoutError."""
+        """Run a function in this thread, and return its result or raise its error.
+
+        Raises TimeoutError if the database does not respond for RESPONSE_S.
+        """
         result = Future[T]()
         self.note_progress()
         self._calls.put((function, result))
@@ -53,7 +59,7 @@ class ConnectionThread(threading.Thread):
         return result.result()
 
     def note_progress(self) -> None:
-        """Let the time limit start again."""
+        """Restart the time limit of the running call, because another statement begins."""
         self._deadline_s = monotonic_s() + RESPONSE_S
 
     def abandon(self) -> None:
@@ -73,6 +79,6 @@ class ConnectionThread(threading.Thread):
 
 
 def current_connection_thread() -> ConnectionThread | None:
-    """Return the calling thread if it is one of these."""
+    """Return the current thread if it is a `ConnectionThread`; otherwise None."""
     thread = threading.current_thread()
     return thread if isinstance(thread, ConnectionThread) else None

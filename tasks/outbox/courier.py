@@ -1,6 +1,6 @@
-"""The thread in which a process sends its own rows after a commit, without waiting for a sweep.
+"""The courier: a thread that sends a process's own outbox rows right after their commit.
 
-It is only a shortcut: workers send whatever it drops.
+It is only a shortcut. Workers poll the table, and send whatever it drops.
 """
 
 import atexit
@@ -23,16 +23,19 @@ STOP_TIMEOUT_S: Final = 3.0
 
 
 class Courier:
-    """Hands the rows of finished transactions to one relay."""
+    """A background thread that sends a process's new outbox rows when their transaction ends.
+
+    So the jobs need not wait until a worker polls the table.
+    """
 
     def __init__(self, relay: Relay) -> None:
         """Nothing runs before `start`."""
         self._relay = relay
         self._inboxes: dict[int, SimpleQueue[Entry | None]] = {}
-        """By process, because a fork copies no thread. None ends the thread."""
+        """The rows to send, by process id, since a fork copies no thread. None ends the thread."""
 
     def start(self) -> None:
-        """Start the thread of this process, unless it runs or could freeze."""
+        """Start this process's sending thread, unless it runs already or uWSGI could suspend it."""
         if _could_freeze():
             return
         inbox, process_id = SimpleQueue[Entry | None](), os.getpid()
@@ -43,7 +46,7 @@ class Courier:
         )
 
         def stop() -> None:
-            """An exit between sending and deleting would repeat the jobs."""
+            """At exit, let the thread finish: rows that are sent but not deleted would repeat."""
             if os.getpid() == process_id:
                 inbox.put(None)
                 thread.join(STOP_TIMEOUT_S)
@@ -55,7 +58,10 @@ class Courier:
             at_end_of_child(stop)
 
     def put(self, entry: Entry) -> None:
-        """Name a row. This never blocks, so an event loop or the garbage collector may call it."""
+        """Ask the thread to send an outbox row; if too many wait, leave the row to the workers.
+
+        This never blocks, so an event loop or the garbage collector may call it.
+        """
         inbox = self._inboxes.get(os.getpid())
         if inbox is not None and inbox.qsize() < MAX_WAITING:
             inbox.put(entry)

@@ -34,26 +34,29 @@ SQLITE: Final = "sqlite"
 TESTED: Final = (POSTGRESQL, MYSQL, SQLITE)
 
 FROZEN_MS: Final = 10_000
-"""After this time, PostgreSQL ends the transaction of a frozen relay, and frees its locks."""
+"""After this idle time, PostgreSQL ends a suspended sender's transaction and frees its locks."""
 LOCK_WAIT_MS: Final = 15_000
-"""PostgreSQL has to end a wait for a lock before the relay gives up the connection. Otherwise each
-try would leave one more connection waiting, until the application gets none."""
+"""PostgreSQL's `lock_timeout` for the transactions that send the outbox.
+
+It has to expire before the client gives up the connection. Otherwise each try would leave one more
+connection waiting, until the application gets none.
+"""
 LOOKUP_S: Final = 5.0
 """How long an insert waits for a new connection to find the table; the pool may be exhausted."""
 
 _MISSING: Final = ("42P01", "42S02", "no such table", "doesn't exist")
 _DENIED: Final = ("42501", "readonly database", "command denied")
-"""The SQLSTATE, and the words of SQLite and MySQL."""
+"""How a missing permission shows: as a SQLSTATE, or in the messages of SQLite and MySQL."""
 
 APPLICATION_LOOP: Final = ContextVar[asyncio.AbstractEventLoop | None]("loop", default=None)
-"""In a thread of the relay, the event loop in which the application has opened its clients."""
+"""In a thread that sends the outbox: the event loop of the application's async clients."""
 
 T = TypeVar("T")
 
 
 class _OfThread(threading.local):
     delegate: ConnectionThread | None = None
-    """Within `with_time_limit`, the thread that has the connection of this one."""
+    """Within `with_time_limit`, the helper thread that makes this thread's database calls."""
 
 
 _own: Final = _OfThread()
@@ -73,7 +76,7 @@ class Execute(Protocol):
 
 
 class Database(ABC):
-    """The way to one outbox. Each thread has a connection of its own."""
+    """Runs SQL on one outbox table, through Django or SQLAlchemy, with a connection per thread."""
 
     name: str
     """Tells the outboxes of an application apart, in logs and metrics."""
@@ -86,7 +89,10 @@ class Database(ABC):
     """None until a connection has found the table, and in databases without schemas."""
 
     def run(self, work: Callable[[Execute], T]) -> T:
-        """Run a transaction, whose statements call the table `$outbox`; raises database errors."""
+        """Call `work` in a transaction, and return its result; raises the database's errors.
+
+        In its statements, `$outbox` stands for the table.
+        """
         if self._lacks_schema:
             self._within_limit(self._look_up)
         return self._within_limit(
@@ -114,7 +120,9 @@ class Database(ABC):
         return self.run(lambda execute: execute(statement, **values))
 
     def find_schema(self, execute: Execute) -> None:
-        """Set `schema` before an insert, through the caller's connection if that is enough.
+        """Find the schema that has the outbox table, and store it in `schema`, before an insert.
+
+        This uses the caller's connection, `execute`, or if that is not enough a new one.
 
         Raises ValueError if only the caller sees the table, and TimeoutError after LOOKUP_S.
         """
@@ -132,7 +140,10 @@ class Database(ABC):
             )
 
     def call_as_relay(self, function: Callable[[], T]) -> T:
-        """Call a function outside the caller's thread and context, with a connection of its own."""
+        """Call a function in a new thread with its own connection, and return its result.
+
+        So it sees the database as the outbox's sender does. Raises TimeoutError after LOOKUP_S.
+        """
         result, loop = Future[T](), self._loop_of_caller()
 
         def run() -> None:
@@ -163,7 +174,10 @@ class Database(ABC):
         return None
 
     def is_ours(self, *columns: str) -> str:
-        """Return the condition that the backend and these columns have the given values."""
+        """Return a SQL condition that compares each column with the parameter of the same name.
+
+        With Django, it also compares the column `backend`.
+        """
         names = self._with_backend(columns)
         tests = [f"{each} = :{each}" for each in names]
         if self.vendor == MYSQL:  # Its default collation ignores case.
@@ -171,12 +185,12 @@ class Database(ABC):
         return " AND ".join(tests) or "1 = 1"
 
     def insert(self, *columns: str) -> str:
-        """Return the statement that inserts a row with the backend and these columns."""
+        """Return an INSERT with named parameters for these columns, plus Django's `backend`."""
         names = self._with_backend(columns)
         return f"INSERT INTO $outbox ({', '.join(names)}) VALUES (:{', :'.join(names)})"
 
     def change(self, execute: Execute, statement: str, keys: Iterable[int], **values: Any) -> int:
-        """Limit an UPDATE or DELETE to rows, run it, and return how many it has changed.
+        """Run an UPDATE or DELETE on the rows with these ids; return how many it has changed.
 
         For `id IN (...)`, MySQL may scan other rows, and wait for their transactions. So it gets
         one statement for each row, in ascending order.
@@ -187,7 +201,7 @@ class Database(ABC):
         return sum(execute(statement, id=key, **values).changed for key in sorted(keys))
 
     def is_in_test_case(self) -> bool:
-        """In a test, return whether its rows are in a transaction that only this thread sees."""
+        """Return whether a test runs in a transaction that other threads cannot see into."""
         return False
 
     def release(self) -> None:
@@ -240,7 +254,11 @@ class Database(ABC):
         return result.result(LOOKUP_S)
 
     def _prepare(self, execute: Callable[[str], object]) -> None:
-        """A lower level shows uncommitted rows; a higher one blocks or aborts the application."""
+        """Set READ COMMITTED, and PostgreSQL's time limits, for the current transaction.
+
+        A lower level would show uncommitted rows, and a higher one would block or abort the
+        application.
+        """
         if self.vendor in (POSTGRESQL, MYSQL):
             execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
         if self.vendor == POSTGRESQL:
@@ -278,7 +296,7 @@ class Database(ABC):
 
 
 def listed(numbers: Iterable[int]) -> str:
-    """Return integers as a list in SQL."""
+    """Return integers separated by commas, for `IN (...)` in SQL."""
     return ", ".join(f"{each:d}" for each in numbers)
 
 

@@ -21,18 +21,18 @@ from ..cluster import now_s
 from .held_back import KEY_BITS
 
 EVENTS: Final = ".events"
-"""The column `queue` of an event. No queue has such a name, so relays of jobs leave it alone."""
+"""The value of the column `queue` in an event's row. It cannot be the name of a queue."""
 VERSION: Final = 1
 ID_HEADER: Final = "id"
 ID_END: Final = 40
-"""So many bytes at the start of an envelope contain the id."""
+"""The event's id lies within this many bytes from the start of its encoded form."""
 MAX_EVENT_BYTES: Final = 1_000_000
-"""Of key, value and headers together; it is below Kafka's default `max.message.bytes`."""
+"""The size limit of key, value and headers together, below Kafka's default limit."""
 MAX_HEADERS: Final = 1000
 
 
 class Event(NamedTuple):
-    """A record, with the id that identifies its repeats."""
+    """A Kafka record that waits in the outbox table, with an id to recognize duplicates by."""
 
     id: str
     published_ms: int
@@ -57,10 +57,14 @@ class Event(NamedTuple):
                 raise ValueError("it has an unknown version")
             return cls(event_id, published_ms, *_checked(*record[:4]))
         except (TypeError, ValueError) as error:
-            raise ValueError(f"the row is no event: {error}") from None
+            raise ValueError(f"the row is not a valid event: {error}") from None
 
     def row(self) -> dict[str, Any]:
-        """Return the columns for the insert. An event without a key has a lane of its own."""
+        """Return the column values of this event's row in the outbox table.
+
+        `held_until_us` gets a hash of topic and key, by which queries leave out the events that
+        must wait. Without a key, the id is hashed instead.
+        """
         key = self.id.encode() if self.key is None else self.key
         lane = crc32(self.topic.encode()) >> 2 << KEY_BITS | crc32(key)  # The column is signed.
         envelope = cast("Any", msgpack).packb([VERSION, *self])

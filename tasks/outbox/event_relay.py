@@ -1,5 +1,8 @@
 """Sends the committed events of an outbox, those of each key in order.
 
+A *relay* does this in each worker, but only the one that holds the *lease*, a row with an expiry
+time, may send.
+
     take the lease ──> start the producer ──> renew the lease ──> read ──> send, commit ──> delete
 
 A relay may freeze anywhere, and continue after another one has taken over. Three rules keep it from
@@ -44,7 +47,7 @@ T = TypeVar("T")
 
 
 class EventRelay:
-    """Moves events from the table to the cluster; it belongs to one thread."""
+    """Sends the events in an outbox table to Kafka and deletes their rows; for one thread."""
 
     def __init__(
         self, database: Database, cluster: Callable[[], QueueCluster], may_send: Callable[[], bool]
@@ -60,7 +63,7 @@ class EventRelay:
         self._held_back = HeldBack()
         self._limit = BATCH_ROWS
         self._undeleted: set[str] = set()
-        """The ids of the events that were sent under this lease, but may still have a row."""
+        """The ids of the events that this relay has sent, but whose rows may not be deleted yet."""
         self._stop: threading.Event | None = None
 
     def sweep(self, stop: threading.Event | None = None) -> bool:
@@ -85,7 +88,7 @@ class EventRelay:
             return False
 
     def close(self) -> None:
-        """Give up the lease, and close all connections."""
+        """Give up the right to send events (the lease), and close all connections."""
         self._resign()
         self.database.close()
 
@@ -107,7 +110,11 @@ class EventRelay:
         return True
 
     def _lead(self) -> EventSender | None:
-        """Return a sender that has started before the last renewal of the lease, or None."""
+        """Take or renew the lease and return a started producer; None if another relay has it.
+
+        The lease is renewed after the producer's start, so a relay that has fenced its successor
+        sends nothing.
+        """
         if not self._lease.renew():
             self._disconnect()
             self._undeleted.clear()
@@ -124,7 +131,10 @@ class EventRelay:
     def _sendable(
         self, rows: Sequence[Row], sender: EventSender, wait_s: float | None
     ) -> list[Event]:
-        """Return the events in the rows, or none after holding back those that cannot be sent."""
+        """Return the events in these rows, or an empty list if any is invalid or lacks its topic.
+
+        The keys or topics of such events are then left out of the next batches.
+        """
         events: list[Event] = []
         for row in rows:
             try:
@@ -140,7 +150,11 @@ class EventRelay:
         return [] if errors else events
 
     def _send(self, rows: Sequence[Row], events: Sequence[Event], sender: EventSender) -> bool:
-        """Return whether the cluster has all these events."""
+        """Send events in one transaction, and return whether it has committed.
+
+        After a refusal, the next batch is smaller. If a single event is refused, its key or its
+        topic has to wait.
+        """
         try:
             self._wait(sender.send([each for each in events if each.id not in self._undeleted]))
             self._wait(sender.commit())

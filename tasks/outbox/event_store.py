@@ -1,4 +1,4 @@
-"""The statements for events, and for the lease of their relay.
+"""The SQL statements for events, and for the lease that lets one worker at a time send them.
 
 The lease is a row of the same table, so events need no migration:
 
@@ -23,7 +23,7 @@ _IS_LEASED: Final = "id = :lease AND held_until_us = :held_us"
 
 
 class Row(NamedTuple):
-    """The row of an event."""
+    """An event's row: its id, the hash of its topic and key (`lane`), and the encoded event."""
 
     key: int
     lane: int
@@ -31,7 +31,7 @@ class Row(NamedTuple):
 
 
 class EventStore:
-    """The events of one outbox; the methods raise the errors of the database."""
+    """Reads and deletes the events in an outbox table; raises the errors of the database."""
 
     def __init__(self, database: Database) -> None:
         """Nothing connects before the first call."""
@@ -40,7 +40,7 @@ class EventStore:
         self._lease_key = -1 - crc32((database.backend or "").encode())
 
     def first(self, limit: int, without: Sequence[Lanes], only: Lanes | None) -> list[Entry]:
-        """Return the earliest events.
+        """Return id and size of the oldest events, except `without`; with `only`, just those.
 
         One statement sees all transactions that have committed before any that it sees. So no
         event is in the result without the earlier ones of its key.
@@ -57,7 +57,7 @@ class EventStore:
         return [Entry(*row) for row in found.rows]
 
     def read(self, keys: Sequence[int]) -> list[Row]:
-        """Return these rows in order."""
+        """Return the event rows, or the lease row, with these ids, in ascending order."""
         query = (
             "SELECT id, held_until_us, envelope FROM $outbox "
             f"WHERE id IN ({listed(keys)}) AND queue LIKE '.%'"  # A job may have reused a key.
@@ -65,7 +65,11 @@ class EventStore:
         return sorted(Row(*row) for row in self._database.execute(query).rows)
 
     def delete(self, rows: Sequence[Row], held_us: int) -> int:
-        """Delete rows while the lease has this value, and return their number."""
+        """Delete the rows of sent events, and return their number.
+
+        Nothing is deleted unless the sender's lease still expires at `held_us`, which shows that
+        nobody has taken over.
+        """
         database = self._database
         lock = "" if database.vendor == SQLITE else "FOR UPDATE"
         # MySQL lets a DELETE read its own table only through a derived table with a limit.
@@ -78,7 +82,10 @@ class EventStore:
         return database.run(lambda execute: database.change(execute, delete, keys, **values))
 
     def lease(self) -> tuple[str, int]:
-        """Return the name of the outbox and the end of the lease; the first call creates them."""
+        """Return the outbox's random name, and when the lease on sending events ends, in µs.
+
+        The first call creates the row of the lease.
+        """
         if not (found := self.read([self._lease_key])):
             self._insert_lease()
             found = self.read([self._lease_key])
@@ -86,7 +93,7 @@ class EventStore:
         return bytes(name).hex(), held_us
 
     def move_lease(self, held_us: int, until_us: int) -> bool:
-        """Change the end of the lease if it is `held_us`; return whether it was."""
+        """Set the lease's end to `until_us` if it is still `held_us`; return whether it was."""
         update = f"UPDATE $outbox SET held_until_us = :until_us WHERE {_IS_LEASED}"
         values = {"lease": self._lease_key, "held_us": held_us, "until_us": until_us}
         return self._database.execute(update, **values).changed == 1

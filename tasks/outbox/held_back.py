@@ -13,24 +13,27 @@ MAX_KEYS: Final = 1000
 
 
 class Lanes(NamedTuple):
-    """The events whose lane, shifted right by some bits, has a value."""
+    """Selects the events of one key or one topic: those with `lane >> shift == value`.
+
+    An event's lane has a hash of its topic in the upper bits, and one of its key in the lower bits.
+    """
 
     shift: int
     value: int
 
     @classmethod
     def of_key(cls, lane: int) -> "Lanes":
-        """Return the events with the same topic and key."""
+        """Select the events with the same topic and key as the one with the hash `lane`."""
         return cls(0, lane)
 
     @classmethod
     def of_topic(cls, lane: int) -> "Lanes":
-        """Return the events with the same topic."""
+        """Select the events with the same topic as the one with the hash `lane`."""
         return cls(KEY_BITS, lane >> KEY_BITS)
 
 
 class HeldBack:
-    """What a relay leaves out of its batches, and when it tries each again."""
+    """The keys and topics whose events wait after a refusal, and when to try each again."""
 
     def __init__(self) -> None:
         """At first, nothing waits."""
@@ -42,7 +45,10 @@ class HeldBack:
         return list(self._retry_at_s)
 
     def add(self, lane: int, is_whole_topic: bool, now_s: float) -> None:
-        """Let the key of an event wait, or its topic."""
+        """Make the events with the key, or the topic, of a refused event wait for RETRY_S.
+
+        `lane` is the hash of that event's topic and key.
+        """
         topic = Lanes.of_topic(lane)
         keys = sum(not shift and Lanes.of_topic(value) == topic for shift, value in self.all)
         lanes = topic if is_whole_topic or keys >= MAX_KEYS else Lanes.of_key(lane)

@@ -1,4 +1,4 @@
-"""Elects the one relay that sends the events of an outbox.
+"""The lease: a row with an expiry time, which elects the one relay that sends events.
 
 Clocks only decide when another relay takes over. If it does so too early, events repeat, but they
 keep their order: event_relay explains why.
@@ -14,7 +14,10 @@ LEASE_S: Final = 10
 
 
 class Lease:
-    """One relay's view of the lease; the methods raise the errors of the database."""
+    """Takes and renews the lease, which lets one worker at a time send an outbox's events.
+
+    The methods raise the errors of the database.
+    """
 
     def __init__(self, store: EventStore) -> None:
         """At first, this relay does not have the lease."""
@@ -22,7 +25,7 @@ class Lease:
         self.name = ""
         """The random name of the outbox."""
         self.held_us = 0
-        """The value that this relay has written last, or 0 if it has lost the lease since."""
+        """The expiry that this relay last wrote, in µs since 1970; 0 without the lease."""
         self._seen_us, self._seen_s = 0, 0.0
 
     def take(self) -> bool:

@@ -1,5 +1,8 @@
 """Sends the committed jobs of an outbox to their queue.
 
+A relay *holds* a row by setting its `held_until_us` to a time in the future. Until then, other
+relays leave the row alone. A *sweep* is a worker's search for rows that are not held.
+
     hold rows ──> send their jobs, and renew the hold meanwhile ──> delete the rows
 
 - Only what `Store.hold` reads back is sent. A commit hook merely names rows to try, because hooks
@@ -7,9 +10,10 @@
 - A row is deleted only when the cluster has its job.
 - A row that cannot be deleted is marked as sent. If that fails too, this relay sends nothing more
   until it succeeds.
-- A row that is no job, or that the cluster refuses, stays, and is tried again when its hold ends.
+- A row that is not a valid job, or that the cluster refuses, stays. It is tried again when its hold
+  ends.
 
-A hold is a column and no lock: it works in every database, and no transaction waits for a broker.
+A hold is a column, not a lock: it works in every database, and no transaction waits for a broker.
 If a process dies, or clocks differ, a job may be late or be sent twice, but is never lost.
 """
 
@@ -37,13 +41,16 @@ from .store import Entry, Store
 HOLD_S: Final = 10
 RENEW_S: Final = 3.0
 SENT_US: Final = 2**63 - 1
-"""A hold without an end, which marks a row as sent."""
+"""The value of `held_until_us` that marks a row as sent: it is reserved for ever."""
 BATCH_ROWS: Final = 1000
 BATCH_BYTES: Final = 1_000_000
 PATIENCE_S: Final = 120.0
-"""How long a sweep waits for the cluster. A job that has timed out may be stored, and repeats."""
+"""How long a worker waits for the cluster to store outbox jobs.
+
+It is long, because a job that has timed out may be stored, and would then be sent twice.
+"""
 REST_S: Final = 30
-"""After a failure, a sender leaves its rows to the workers, so that requests do not wait."""
+"""After a failure, an application leaves its outbox rows to the workers for this long."""
 PURGE_EVERY_S: Final = 60.0
 NO_EFFECT: Final = "DELETE has no effect; check the table's triggers and policies"
 
@@ -54,24 +61,30 @@ Senders = Callable[[float | None], Sender]
 
 @dataclass(slots=True)
 class _Hold:
-    """Rows that this relay holds. The time tells them from rows that have their keys later."""
+    """Outbox rows that this relay has reserved until `until_us`.
+
+    That time also tells them from later rows that reuse their ids.
+    """
 
     keys: Sequence[int]
     until_us: int
 
 
 def after_us(seconds: float) -> int:
-    """Return the value of `held_until_us` for a hold of this duration."""
+    """Return the time `seconds` from now in µs since 1970, for the column `held_until_us`."""
     return round((now_s() + seconds) * 1_000_000)
 
 
 def never_held_us() -> int:
-    """Return the value for a new row: it keeps the order of rows, and has passed by any clock."""
+    """Return the `held_until_us` of a new row, which any relay may take at once.
+
+    It grows with the time, which keeps rows in order, but lies far in the past by any clock.
+    """
     return after_us(0) // 1000
 
 
 class Relay:
-    """Moves the jobs of one queue from the table to the cluster; any thread may use it."""
+    """Sends one queue's jobs from the outbox table to the cluster; any thread may use it."""
 
     def __init__(
         self,
@@ -87,7 +100,7 @@ class Relay:
         self._may_send = may_send
         self._senders = senders
         self._undeleted: dict[int, _Hold] = {}
-        """The rows that are sent, but still look unsent in the table; by the `id` of the hold."""
+        """Groups of rows that were sent, but could not be deleted or marked as sent."""
         self._rest: tuple[Sender | None, float] = (None, 0.0)
         self._purge_at_s = 0.0
 
@@ -108,10 +121,11 @@ class Relay:
             self.report("workers will send the new jobs", error)
 
     def sweep(self, stop: threading.Event | None = None) -> bool:
-        """Send a batch of the rows that no relay holds; return whether there were any.
+        """Send a batch of the rows that no relay has reserved; return whether there were any.
 
         Raises the errors of the database, and KafkaError if the cluster is down. A worker passes
-        `stop`, which ends the wait for the cluster with TimeoutError. Its idle sweeps also purge.
+        `stop`, which ends the wait for the cluster with TimeoutError. With `stop`, an idle call
+        also deletes the rows that are marked as sent.
         """
         if not self._may_send():
             return False
@@ -193,9 +207,10 @@ class Relay:
 def wait_for_cluster(
     step: Coroutine[Any, Any, T], renew: Callable[[], None], stop: threading.Event | None
 ) -> T:
-    """Run a step in the background loop, and call `renew` every RENEW_S until it ends.
+    """Run a coroutine in the background loop, and call `renew` every RENEW_S until it ends.
 
-    The step limits its own waits. If the loop is blocked, this raises KafkaTimeout.
+    Returns its result. The coroutine has to limit its own waits. Raises KafkaTimeout if the loop is
+    blocked, and TimeoutError once `stop` is set.
     """
     background = background_loop()
     running = asyncio.run_coroutine_threadsafe(step, background.loop)
@@ -211,7 +226,7 @@ def wait_for_cluster(
 
 
 async def _errors_of(sender: Sender, jobs: Mapping[int, Job]) -> dict[int, BaseException]:
-    """Send jobs, and return the errors by key.
+    """Send jobs, and return the errors of those that failed, by row id.
 
     A broker refuses a whole batch because of one job, so the refused ones get a second try alone.
     """
@@ -236,7 +251,7 @@ def _about(key: int, error: BaseException) -> str:
 
 
 def batches(entries: Iterable[Entry]) -> Iterator[list[int]]:
-    """Yield the keys in parts of at most BATCH_ROWS and BATCH_BYTES, or else a single row."""
+    """Yield row ids in batches of at most BATCH_ROWS and BATCH_BYTES; a larger row goes alone."""
     keys, total_bytes = list[int](), 0
     for key, size_bytes in entries:
         if keys and (len(keys) == BATCH_ROWS or total_bytes + size_bytes > BATCH_BYTES):

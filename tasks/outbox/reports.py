@@ -13,7 +13,7 @@ LOG_AGAIN_S: Final = 60.0
 
 
 class Reports:
-    """The problems with one subject, such as a queue."""
+    """Logs the outbox's problems with one subject, such as a queue, at a limited rate."""
 
     def __init__(self, subject: str, database: Database) -> None:
         """`subject` starts each line."""

@@ -1,4 +1,4 @@
-"""What a worker runs once for an outbox, however many queues share it: events, and the count."""
+"""The parts of an outbox that its queues share: sending events, and counting waiting rows."""
 
 import asyncio
 import contextlib
@@ -23,7 +23,7 @@ D = TypeVar("D", bound=Database)
 
 
 class OutboxService(Generic[D]):
-    """The events and the backlog of one outbox."""
+    """Sends the events of one outbox and counts its waiting rows, once for all its queues."""
 
     def __init__(
         self,
@@ -54,12 +54,14 @@ class OutboxService(Generic[D]):
         return Event.create(topic, value, key, headers)
 
     def new_relay(self) -> EventRelay:
-        """Return a relay for the events, which its thread has to close."""
+        """Return a new object that sends the outbox's events; the thread using it must close it."""
         return EventRelay(self.database, self.cluster, self._may_send)
 
     @contextlib.asynccontextmanager
     async def running(self, *queues: str) -> AsyncGenerator[None]:
-        """Send events and count rows for as long as any worker of this loop is in such a block.
+        """Send events and count waiting rows in background threads, during an `async with` block.
+
+        The workers of one event loop share the threads, which end with the last block.
 
         The metrics list these queues also while they have no rows.
         """

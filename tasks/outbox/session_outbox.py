@@ -19,14 +19,14 @@ class Destination(NamedTuple):
 
 
 class SessionOutbox(Protocol):
-    """The option `outbox` of a queue."""
+    """The interface of a queue's `outbox`: a table that stores jobs in a database transaction."""
 
     service: "OutboxService[Any]"
 
     def attach(
         self, queue: str, senders: "Senders", destination: Destination | None = None
     ) -> "Relay":
-        """Accept the jobs of a queue, and return their relay."""
+        """Register a queue, and return the relay, which sends its jobs to the cluster."""
         ...
 
     def add(self, session: Any, jobs: Iterable[Job]) -> None:
@@ -34,5 +34,5 @@ class SessionOutbox(Protocol):
         ...
 
     async def aadd(self, session: Any, jobs: Iterable[Job]) -> None:
-        """Do the same with an async session."""
+        """Insert jobs in the transaction of an async session."""
         ...

@@ -7,14 +7,17 @@ from .database import POSTGRESQL, TESTED, Database, Execute, listed
 
 
 class Entry(NamedTuple):
-    """A row that may or may not exist."""
+    """The id and size of an outbox row, which may have been rolled back or deleted since."""
 
     key: int
     size_bytes: int
 
 
 class Store:
-    """The rows of one queue; each method is a transaction, and raises the database's errors."""
+    """The SQL for one queue's outbox rows; each method is a transaction, and may raise.
+
+    A sender reserves, or holds, a row by setting its `held_until_us` to a time in the future.
+    """
 
     def __init__(self, database: Database, queue: str) -> None:
         """Nothing connects before the first call."""
@@ -23,15 +26,18 @@ class Store:
         self._is_ours = database.is_ours("queue")
 
     def free(self, now_us: int, limit: int) -> list[Entry]:
-        """Return the rows whose hold has ended, the earliest first."""
+        """Return up to `limit` rows that no sender has reserved at `now_us`, the earliest first."""
         return self._entries("held_until_us <= :us", now_us, limit)
 
     def held(self, held_us: int, limit: int) -> list[Entry]:
-        """Return the rows that have this hold."""
+        """Return up to `limit` rows whose `held_until_us` is exactly `held_us`."""
         return self._entries("held_until_us = :us", held_us, limit)
 
     def hold(self, keys: Sequence[int], now_us: int, until_us: int) -> dict[int, bytes]:
-        """Hold those of these rows that are free, and return their envelopes by key."""
+        """Reserve these rows until `until_us`, except those that another sender has reserved.
+
+        Returns the job's JSON for each row that it got, by row id.
+        """
         values = {"queue": self._queue, "now_us": now_us, "until_us": until_us}
         is_named, is_free = f"id IN ({listed(keys)})", "held_until_us <= :now_us"
         hold = f"UPDATE $outbox SET held_until_us = :until_us WHERE {self._is_ours} AND {is_free}"
@@ -46,12 +52,12 @@ class Store:
         return dict(self._database.run(hold_and_read))
 
     def extend(self, keys: Sequence[int], held_us: int, until_us: int) -> int:
-        """Change the hold of those of these rows that have `held_us`; return their number."""
+        """Extend the rows' reservation to `until_us`, if it ends at `held_us`; return how many."""
         update = "UPDATE $outbox SET held_until_us = :until_us"
         return self._change(update, keys, held_us=held_us, until_us=until_us)
 
     def delete(self, keys: Sequence[int], held_us: int) -> int:
-        """Delete those of these rows that have `held_us`; return their number."""
+        """Delete those of the rows that are still reserved until `held_us`; return how many."""
         return self._change("DELETE FROM $outbox", keys, held_us=held_us)
 
     def _change(self, start: str, keys: Sequence[int], **values: int) -> int:

@@ -17,13 +17,17 @@ STOP_TIMEOUT_S: Final = 3.0
 
 
 def sweeping(relay: Relay) -> contextlib.AbstractAsyncContextManager[None]:
-    """Sweep the jobs of a queue during a block."""
+    """Return a context in which a thread polls the outbox and sends a queue's waiting jobs."""
     return in_threads(partial(keep_sweeping, relay))
 
 
 @contextlib.asynccontextmanager
 async def in_threads(*functions: Callable[[threading.Event], None]) -> AsyncGenerator[None]:
-    """Run functions during the block. Then let their last batch finish, which would repeat."""
+    """Run each function in a thread during the block; it gets an event that asks it to stop.
+
+    At the end, wait up to STOP_TIMEOUT_S for them, because an interrupted batch would be sent
+    again.
+    """
     stop, loop = threading.Event(), asyncio.get_running_loop()
 
     def run(function: Callable[[threading.Event], None]) -> None:
@@ -44,7 +48,7 @@ async def in_threads(*functions: Callable[[threading.Event], None]) -> AsyncGene
 
 
 def keep_sweeping(relay: Relay | EventRelay, stop: threading.Event) -> None:
-    """Sweep in this thread until `stop` is set, through any outage."""
+    """Poll the outbox and send its rows until `stop` is set; log errors and keep trying."""
     with relay.database.with_time_limit():
         while not stop.is_set():
             try:

@@ -14,7 +14,11 @@ from typing import NoReturn
 
 
 def fork_and_serve_as_init() -> None:
-    """Return in a child. The parent passes all signals on to it, and exits with its status."""
+    """Fork, and return only in the child.
+
+    The parent acts as `init`: it passes signals on, reaps orphans, and exits with the child's
+    status.
+    """
     numbers = signal.valid_signals()
     unblocked = signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
     if child := os.fork():

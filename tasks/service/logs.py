@@ -23,7 +23,10 @@ DEFAULT_LEVEL: Final = "info"
 
 @contextlib.contextmanager
 def logging_around_import(log_format: str | None, level: str | None) -> Generator[None]:
-    """Set up logging, and leave room for the `with` block to do so; None is an absent option."""
+    """Set up logging around a `with` block that imports the application.
+
+    The application may configure logging itself. None means that an option was not given.
+    """
     stream = logging.StreamHandler(sys.stderr)
     stream.setFormatter(formatter_of(log_format or DEFAULT_FORMAT))
     # `basicConfig` has no effect once the root logger has a handler.

@@ -78,7 +78,11 @@ OUTBOX_COUNT_AGE: Final = Family(
 async def page(
     workers: Mapping[str, Worker], backlogs: Mapping[str, Backlog], path: str
 ) -> Response:
-    """Return the page at a path; `workers` are by group, and `backlogs` by outbox."""
+    """Return the HTTP response for /metrics or /health/live, and 404 for any other path.
+
+    `workers` are by group id, and `backlogs`, the counts of waiting rows, by the name of the
+    outbox.
+    """
     match path:
         case "/metrics":
             body = await _metrics(workers, backlogs).encode()

@@ -22,7 +22,7 @@ class ServiceFailed(Exception):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ServiceOptions:
-    """What the command line has said; None stands for an option that it does not have."""
+    """The command-line options of a worker; None stands for one that was not given."""
 
     cluster: ClusterOptions = field(default_factory=ClusterOptions)
     concurrency: Concurrency | None = None
@@ -42,7 +42,7 @@ class ServiceOptions:
         return concurrency
 
     def check_session_timeout(self, protocol: str) -> None:
-        """Raise WrongUsage unless the consumer accepts it; the broker has limits of its own."""
+        """Raise WrongUsage if --session-timeout is below 1 s, or the group is not a classic one."""
         if (timeout_s := self.session_timeout_s) is None:
             return
         if protocol != "classic":
@@ -77,7 +77,11 @@ def chosen_concurrency(
 
 
 def metrics_address(text: str | None, is_insecure: bool) -> Address | None:
-    """Return the value of --metrics; raises WrongUsage."""
+    """Parse the HOST:PORT of --metrics; None if it is not given.
+
+    Raises WrongUsage if it is invalid, or if it is not a loopback address and `is_insecure` is
+    False.
+    """
     if text is None:
         return None
     try:

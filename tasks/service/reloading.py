@@ -23,14 +23,17 @@ TURN_MS: Final = 100
 
 
 def continue_in_child() -> None:
-    """Return in each child. The parent exits after SIGTERM or Ctrl-C, or raises ServiceFailed."""
+    """Run this command again in a child that is restarted on changes; return only in the child.
+
+    The parent exits after SIGTERM or Ctrl-C, or raises ServiceFailed.
+    """
     if (pipe := os.environ.pop(PIPE_VARIABLE, None)) is None:
         sys.exit(_Reloader().run())
     threading.Thread(target=_stop_with_parent, args=[int(pipe)], daemon=True).start()
 
 
 class _Reloader:
-    """The parent process."""
+    """The parent process of --reload, which restarts the worker when a Python file changes."""
 
     def __init__(self) -> None:
         self._pipe, _ = os.pipe()

@@ -39,7 +39,10 @@ async def serve(
     metrics: Address | None,
     outboxes: Sequence[OutboxService[Any]] = (),
 ) -> None:
-    """Run workers and further outboxes until a signal; raises KafkaError or ServiceFailed."""
+    """Run workers, and send the events of `outboxes`, until SIGTERM or Ctrl-C.
+
+    Raises KafkaError or ServiceFailed.
+    """
     workers, client_id = {each.group: each.worker for each in services}, default_client_id()
     watched = [*outboxes, *(each.outbox for each in services if each.outbox is not None)]
     backlogs = {each.database.name: each.backlog for each in watched}

@@ -66,7 +66,7 @@ async def serve_queues(
 
 
 def loaded_by_child(handler: Handler, load: Loader, name: str, options: ServiceOptions) -> Handler:
-    """Return a handler for --processes, whose children start as this process has."""
+    """Wrap a handler so that each child of --processes imports it itself, with these options."""
     return LoadedByChild(handler, partial(_load_in_child, load, name, options))
 
 

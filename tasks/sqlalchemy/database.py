@@ -39,11 +39,14 @@ from . import sqlite
 T = TypeVar("T")
 
 _in_use: Final = set[sa.Connection]()
-"""Keeps the garbage collector of a forked child from rolling back on its parent's socket."""
+"""The connections in use.
+
+This reference keeps a forked child's garbage collector from rolling back on its parent's socket.
+"""
 
 
 class AlchemyDatabase(Database):
-    """The table of an `Outbox`."""
+    """Runs SQL on an outbox table through SQLAlchemy, outside the application's pool."""
 
     how_to_create = "create it with `metadata.create_all` or a migration of Alembic"
 
@@ -62,10 +65,13 @@ class AlchemyDatabase(Database):
         self._needs_listeners = False
         self._engine = engine
         self._engines: dict[tuple[int, int], sa.Engine] = {}
-        """By process and thread. A child keeps those of its parent, but does not use them."""
+        """The engines by process and thread. A forked child does not use those of its parent."""
 
     def check_creator(self) -> None:
-        """Raise ValueError if the relay would get the connection of the application."""
+        """Raise ValueError if the engine's `creator` always returns the same connection.
+
+        Sending the outbox would then commit the application's transactions.
+        """
         if not self._may_have_one_connection:
             return
         first, second = (cast("Any", self._engine.pool)._invoke_creator(None) for _ in range(2))
@@ -88,7 +94,10 @@ class AlchemyDatabase(Database):
             self._call(engine.pool.dispose)
 
     def _transact(self, work: Callable[[Execute], T]) -> T:
-        """Do without the listeners of transactions if possible, as they may need a web request."""
+        """Call `work` in a transaction, at first without the engine's event listeners.
+
+        They may need a web request. They are called only if a permission is missing without them.
+        """
         try:
             return self._in_own_pool(work, self._needs_listeners)
         except Exception as error:
@@ -133,7 +142,10 @@ class AlchemyDatabase(Database):
             return result
 
     def _begin(self, connection: sa.Connection, calls_listeners: bool) -> bool:
-        """Return whether this has sent BEGIN: PostgreSQL's time limits need a transaction."""
+        """Start a transaction with the outbox's settings; return whether this sent BEGIN itself.
+
+        It does so on PostgreSQL with autocommit, because the time limits need a transaction.
+        """
         if calls_listeners:
             self._engine.dispatch.engine_connect(connection)
         driver = connection.connection  # Listeners on the class `Engine` must not come first.
@@ -171,7 +183,11 @@ class AlchemyDatabase(Database):
         self.schema = self._transact(find)
 
     def _schema_in_shared_pool(self, execute: Execute) -> str | None:
-        """Such a pool has no new connections: this one may still have the schema of a tenant."""
+        """Return the schema of the outbox table, when connections are shared with the application.
+
+        This connection may still have a tenant's schema, so the default schema is preferred if it
+        has the table. Raises ValueError if the choice is ambiguous.
+        """
         current, default = self._current_schema(execute), self._default_schema()
         if current == default or default not in self._schemas_with_table(execute):
             return current
@@ -196,7 +212,7 @@ class AlchemyDatabase(Database):
 
 
 def execute_on(connection: sa.Connection, statement: str, /, **values: object) -> Result:
-    """Run a statement, as `Execute` does."""
+    """Run a SQL statement in which `:name` stands for a value; return its rows or row count."""
     result = connection.execute(sa.text(statement), values)
     return Result([*result.all()], 0) if result.returns_rows else Result([], result.rowcount)
 

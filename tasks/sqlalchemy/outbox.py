@@ -74,7 +74,7 @@ class Outbox:
         event.listen(self._engine, "checkin", self._transaction_ended)
 
     def attach(self, queue: str, senders: Senders, destination: Destination | None = None) -> Relay:
-        """Accept the jobs of a queue, and return their relay; `Queue` calls this."""
+        """Register a queue, and return the relay that sends its jobs; `Queue` calls this."""
         if destination is not None and self._follows_queues:
             self._destinations[queue] = destination
         relay = Relay(queue, self._database, senders)
@@ -97,7 +97,10 @@ class Outbox:
             self._send_afterwards(connection, row["queue"], Entry(key, len(row["envelope"])))
 
     async def aadd(self, session: "AsyncSession | AsyncConnection", jobs: Iterable[Job]) -> None:
-        """Do the same as `add` with an async session or connection; TypeError for another."""
+        """Insert jobs in the transaction of an async session or connection, as `add` does.
+
+        Raises TypeError for a synchronous one.
+        """
         await async_session(session, "enqueue").run_sync(self.add, jobs)
 
     def publish(
@@ -132,7 +135,10 @@ class Outbox:
         key: bytes | None = None,
         headers: Headers | None = None,
     ) -> str:
-        """Do the same as `publish` with an async session or connection; TypeError for another."""
+        """Insert an event in the transaction of an async session or connection; return its id.
+
+        See `publish` for the details. Raises TypeError for a synchronous session.
+        """
         actual = async_session(session, "publish")
         return await actual.run_sync(self.publish, topic, value, key, headers)
 
@@ -151,7 +157,7 @@ class Outbox:
         return self._destination().cluster()
 
     def _destination(self) -> Destination:
-        """Return where the events go; raises ValueError if that depends on the worker."""
+        """Return the cluster for events; raises ValueError if the queues name different ones."""
         first, *others = self._destinations.values() or [self._own]
         if any(each.servers != first.servers for each in others):
             raise ValueError(

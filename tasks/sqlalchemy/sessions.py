@@ -18,7 +18,7 @@ _IDENTITY: Final = {
     "AS text)",
     MYSQL: "SELECT DATABASE(), @@hostname, @@port",
 }
-"""What tells databases apart if a `creator` or `connect_args` has their address."""
+"""Queries that identify a database, for engines whose URL does not name it."""
 
 Bind = sa.Engine | sa.Connection
 
@@ -33,7 +33,11 @@ class Sessions:
         self._same_database = WeakSet[sa.Pool]()
 
     def connection_of(self, session: object, call: str) -> sa.Connection:
-        """Return the connection for an insert; raises TypeError and ValueError."""
+        """Return the connection of a session's transaction, on which to insert outbox rows.
+
+        Raises TypeError for an async session, and ValueError if it uses another database than the
+        outbox. `call` is the caller's name, for messages.
+        """
         if isinstance(session := _unscoped(session), Session):
             session = session.connection(bind_arguments={"bind": self._bind_of(session)})
         if not isinstance(session, sa.Connection):
@@ -49,7 +53,11 @@ class Sessions:
         return session
 
     def _bind_of(self, session: Session) -> Bind:
-        """With `binds`, a session knows no engine for the table: take that of its database."""
+        """Return the engine or connection that a session uses for the outbox's database.
+
+        A session with `binds` has none for the outbox table, so one for the same database is
+        chosen.
+        """
         ours, default = self._place_of(self._engine), None
         with contextlib.suppress(UnboundExecutionError):
             if self._place_of(default := session.get_bind(None, clause=self._insert)) == ours:
@@ -67,14 +75,20 @@ class Sessions:
         return default
 
     def _place_of(self, bind: Bind) -> str:
-        """Say where the table is. Engines may differ in driver and user, and still share it."""
+        """Return the server, database and schema of the outbox table as text, for comparisons.
+
+        Driver and user are left out, because engines that differ in them can share the table.
+        """
         url, schema = bind.engine.url, schema_in(bind, self._table)
         host, port = url.host or url.query.get("host"), url.port or url.query.get("port")
         place = f"{bind.dialect.name}://{host or ''}{f':{port}' if port else ''}/{url.database}"
         return f"{place} (schema {schema})" if schema else place
 
     def _check_unnamed(self, connection: sa.Connection) -> None:
-        """Ask the servers once if two engines have a URL without a database."""
+        """Raise ValueError if a connection is to another database, although the URLs do not tell.
+
+        If the outbox's URL names no database, both servers are asked, once for each pool.
+        """
         pool, query = connection.engine.pool, _IDENTITY.get(self._database.vendor)
         is_known = pool is self._engine.pool or pool in self._same_database
         if is_known or self._engine.url.database or query is None:
@@ -89,7 +103,7 @@ class Sessions:
 
 
 def async_session(session: Any, call: str) -> Any:
-    """Return an object with `run_sync`; raises TypeError."""
+    """Return the AsyncSession or AsyncConnection behind `session`; raises TypeError otherwise."""
     actual = _unscoped(session)
     if not hasattr(actual, "run_sync"):
         raise TypeError(
@@ -100,7 +114,10 @@ def async_session(session: Any, call: str) -> Any:
 
 
 def flush(session: Any) -> None:
-    """Let the ORM lock its rows before an event gets its place in the order."""
+    """Flush an ORM session, so that it locks its rows before an event gets its row id.
+
+    The ids determine the order in which events are sent.
+    """
     actual = _unscoped(session)
     if not getattr(actual, "_flushing", True):  # A listener of the flush may publish too.
         actual.flush()
@@ -111,7 +128,7 @@ def _unscoped(session: Any) -> Any:
 
 
 def _binds_of(session: Session) -> Mapping[object, Bind]:
-    """The attribute is public from SQLAlchemy 2.1 on."""
+    """Return a session's `binds`, which is a private attribute before SQLAlchemy 2.1."""
     return getattr(session, "_Session__binds", None) or getattr(session, "binds", {})
 
 

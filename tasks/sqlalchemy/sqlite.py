@@ -12,7 +12,7 @@ from sqlalchemy import event
 FORK_WAIT_S: Final = 2.0
 
 _locks: Final[dict[int, threading.RLock]] = {}
-"""By process."""
+"""For each process id, the lock that makes a fork wait for the outbox's transactions."""
 _databases: Final = set[str | None]()
 """The files that have an outbox."""
 
@@ -34,14 +34,14 @@ def prepare(engine: sa.Engine) -> None:
 
 
 def without_forks() -> contextlib.AbstractContextManager[object]:
-    """Let a fork wait for a block: the child would find the database locked for ever."""
+    """Return a context during which a fork waits: its child would find SQLite locked for ever."""
     return _lock()
 
 
 def _begin_before_savepoint(
     connection: sa.Connection, cursor: Any, statement: str, *_: object
 ) -> None:
-    """In its legacy mode, sqlite3 sends BEGIN before an INSERT, but not before a SAVEPOINT.
+    """Send BEGIN before a SAVEPOINT that has no transaction, as sqlite3's legacy mode does not.
 
     The savepoint would then be the whole transaction. Its RELEASE would commit a job that a later
     rollback has to undo.
@@ -55,7 +55,10 @@ def _begin_before_savepoint(
 
 
 def _autocommits(driver: Any) -> bool:
-    """Python 3.12 has added a second way to ask for autocommit, which aiosqlite does not show."""
+    """Return whether a SQLite connection is in autocommit mode, set in either of two ways.
+
+    Python 3.12 has added the attribute `autocommit`, which aiosqlite does not expose.
+    """
     with contextlib.suppress(sqlite3.ProgrammingError):  # The connection is for another thread.
         if getattr(getattr(driver, "_conn", driver), "autocommit", None) is True:
             return True

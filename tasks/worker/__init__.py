@@ -4,7 +4,7 @@ queue_worker     QueueWorker, which puts the parts together
 job_policy       what a queue changes in the decisions of a worker
 job_source       fetches jobs from all partitions, and takes short ones ahead
 jobs_in_flight   how many jobs it takes ahead, and which it gives back
-quarantine       lets a job that may kill its worker run alone in the process
+quarantine       lets a job that may crash its worker run alone in the process
 windows          keeps retries from filling the window behind a long job
 delayed_retries  retries that wait in the cluster, as delayed jobs
 channel_watch    follows the pauses, cancellations and retries of operators

@@ -1,4 +1,4 @@
-"""Bounds the size of a queue's channel, which has no retention.
+"""Compacts a queue's channel, the partition with operators' instructions, which never expires.
 
     read the channel ──> find the cancelled jobs ──> write what still applies ──> delete the rest
 
@@ -29,11 +29,11 @@ MAX_SPARE_RECORDS: Final = 10_000
 SPREAD_S: Final = 300.0
 """Each worker first waits for a random part of this time, so usually only one does the work."""
 REST_S: Final = 3600.0
-"""The least time between two runs in one worker, since a run that cannot delete adds records."""
+"""The least time between two rewrites by one worker: one that cannot delete adds records."""
 
 
 class ChannelRewrite:
-    """Decides when one worker rewrites the channel, and does so."""
+    """Compacts the partition with a queue's instructions when it has grown old or large."""
 
     def __init__(self, topic: str, cluster: QueueCluster, random: Random) -> None:
         """`topic` is that of the jobs."""
@@ -44,7 +44,7 @@ class ChannelRewrite:
         self._last_run_s = -math.inf
 
     def is_due(self, channel: QueueChannel) -> bool:
-        """Return whether to call `run` now."""
+        """Return whether the instructions are old or numerous enough to be compacted now."""
         count, now_s = len(channel.offsets), monotonic_s()
         is_old = count > 0 and channel.oldest_ms < self._cluster.now_ms() - MAX_AGE_MS
         if not (is_old or count > 2 * len(channel.instructions.cancelled) + MAX_SPARE_RECORDS):
@@ -54,7 +54,10 @@ class ChannelRewrite:
         return self._due_s is not None and now_s >= max(self._due_s, self._last_run_s + REST_S)
 
     async def run(self, network: Network) -> None:
-        """Replace the records of the channel by those that still apply; raises KafkaError."""
+        """Write the instructions that still apply again, and delete the older records.
+
+        Raises KafkaError.
+        """
         self._last_run_s = monotonic_s()
         channel = QueueChannel(self._topic)
         seen = await see_topic(network, channel.name.topic)
@@ -70,7 +73,7 @@ class ChannelRewrite:
     async def _find(
         self, network: Network, ids: Container[str], delayed: list[TopicPartition]
     ) -> set[str]:
-        """Return the ids whose jobs are stored; dead letters count, because they can be resent."""
+        """Return the `ids` whose jobs are still stored: waiting, delayed or as dead letters."""
         places = [*delayed, *(await see_topic(network, self._topic)).epochs]
         try:
             places += (await see_topic(network, TOPIC_PREFIX + self._topic)).epochs

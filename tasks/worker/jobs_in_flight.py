@@ -8,15 +8,17 @@ to be long, those behind them must not wait beside an idle worker:
     in its first delivery                      by a release, which uses that delivery
     in a later one                             as a copy, which uses none but loses its place
 
-A job that kills its worker costs all jobs in that process a delivery. So in the second half of its
-deliveries, a job is a suspect, and runs alone (see quarantine). Its worker waits for the running
-jobs, unless one of them may be the killer, or would leave the other slots idle for long. Then it
-gives the suspect back. That has an end:
+A job that crashes its worker costs every job in that process a delivery. So a job in the second
+half of its deliveries is a *suspect*: it may be the cause, and has to run alone (see quarantine).
+Its worker waits for the running jobs to end. But it gives the suspect back to the queue if one of
+them was delivered before, and so may crash too, or has run for LONG_S, and so would keep the other
+slots idle. Two limits make sure that a suspect runs in the end:
 
     PATIENCE_S after it was first given back   the worker waits for any running jobs
     after it has waited for DRAIN_S            the suspect starts beside those that still run
 
-Only the last call of a suspect never waits for a possible killer, whose crash would bury it.
+There is one exception: before its last call, a suspect is still given back if a running job was
+delivered before. If that job crashed the worker, the suspect would become a dead letter.
 
 If a copy cannot be written, the job stays, and the rules of `SharesInFlight` apply to it.
 """
@@ -33,40 +35,46 @@ AHEAD_S: Final = 0.05
 MAX_AHEAD: Final = 200
 MAX_AHEAD_BYTES: Final = 4 << 20
 MAX_REPEATED: Final = 500
-"""Beyond one for each slot, a crash repeats at most so many finished jobs."""
+"""A crash repeats at most this many finished jobs, plus one for each concurrent call."""
 HOLD_S: Final = 0.25
 LONG_S: Final = 5.0
-"""No suspect waits for a job that has run for longer, until PATIENCE_S is over."""
+"""A job that has to run alone does not wait for one that has run for longer than this.
+
+It is given to other workers instead, until PATIENCE_S is over.
+"""
 PATIENCE_S: Final = 15.0
 DRAIN_S: Final = 60.0
 
 
 class JobsInFlight(SharesInFlight):
-    """The jobs in work of a queue's worker."""
+    """The unfinished jobs of a queue's worker: how many to prefetch, and which to give back."""
 
     def __init__(self, slots: int, max_in_flight: int, accept: Callable[[ShareWork], None]) -> None:
         """The arguments are those of `SharesInFlight`."""
         super().__init__(slots, max_in_flight, accept)
         self._recent: deque[tuple[float, int]] = deque(maxlen=MAX_AHEAD)
-        """The start and the size in bytes of the last jobs that their first delivery finished."""
+        """Start time and size in bytes of the latest jobs that finished in their first delivery."""
         self._awaiting_receipt: set[ShareWork] = set()
         self.is_drain_over = False
-        """Whether a suspect may start beside the running jobs."""
+        """Whether a job that should run alone has waited so long that it starts beside others."""
         self._kept: set[ShareWork] = set()
-        """The jobs whose copies could not be written."""
+        """The jobs that stay here, because writing their copies for other workers has failed."""
 
     @property
     def first_suspect_delivery(self) -> int:
-        """The delivery count from which on a job runs alone."""
+        """The delivery count from which a job may be crashing workers, and so runs alone."""
         return min(super().first_suspect_delivery, self.last_delivery // 2 + 1)
 
     @property
     def has_suspects(self) -> bool:
-        """Whether a job runs alone, or waits to do so."""
+        """Whether a job that may be crashing workers runs alone, or waits to do so."""
         return bool(self._suspects)
 
     def wanted_with_ahead(self, now_s: float) -> int:
-        """Return how many jobs to take now; none unless a slot is free."""
+        """Return how many jobs to fetch now: enough for the free slots, plus some in advance.
+
+        The number in advance follows the recent rate of short jobs. Returns 0 if no slot is free.
+        """
         if not (free := self.wanted()):
             return 0
         sizes = [size for began_s, size in self._recent if began_s > now_s - AHEAD_S]
@@ -83,19 +91,26 @@ class JobsInFlight(SharesInFlight):
         super().done(work)
 
     def await_receipt(self, work: ShareWork) -> None:
-        """Free the slot of a job; the wait for its receipt does not make it a long job."""
+        """Let another job run while the record of this one's outcome is being stored.
+
+        That wait does not count towards the job's duration.
+        """
         self._awaiting_receipt.add(work)
         self._note_recent(work)
         self.leave_slot(work)
 
     def next_suspect(self) -> ShareWork | None:
-        """Return the suspect that runs, or else the first one that waits."""
+        """Return the running job that may be crashing workers, or else the first such ready job."""
         return next((e for e in chain(self.running, self._ready) if e in self._suspects), None)
 
     def may_wait(
         self, suspect: ShareWork, suspected_s: float, running: Collection[Work], now_s: float
     ) -> bool:
-        """Return whether to keep a suspect that was first given back `suspected_s` ago."""
+        """Return whether a job that may be crashing workers should wait here to run alone.
+
+        If not, it is given to other workers. `running` are the jobs that it would wait for, and
+        `suspected_s` is the time since it was first given away.
+        """
         if suspect in self._kept:
             return True
         are_new = all(each.deliveries == 1 for each in running if isinstance(each, ShareWork))
@@ -105,11 +120,14 @@ class JobsInFlight(SharesInFlight):
         return are_new and all(now_s - (each.began_s or now_s) < LONG_S for each in running)
 
     def has_waited_enough(self, suspect: ShareWork, now_s: float) -> bool:
-        """Return whether a suspect may start beside the jobs that still run."""
+        """Return whether a job that should run alone has waited DRAIN_S, and may start anyway."""
         return now_s - suspect.admitted_s >= DRAIN_S
 
     def take_surplus(self, now_s: float) -> list[ShareWork]:
-        """Return the suspects, and the jobs that have waited too long, to give them back."""
+        """Remove and return the unstarted jobs that other workers should get.
+
+        These have waited for HOLD_S, or may be crashing workers and cannot run alone here now.
+        """
         return self._take_out(
             work
             for work in self._ready
@@ -117,12 +135,15 @@ class JobsInFlight(SharesInFlight):
         )
 
     def take_waiting(self, but: ShareWork | None = None) -> list[ShareWork]:
-        """Return all jobs that wait for a call, also after a `Pause`, to give them back."""
+        """Remove and return all jobs that wait for a call, except `but`, for other workers."""
         waiting = chain(self._ready, (work for _, _, work in self._backing_off))
         return self._take_out(work for work in waiting if work is not but)
 
     def _take_out(self, works: Iterable[ShareWork]) -> list[ShareWork]:
-        """Let these jobs count as running, without a slot."""
+        """Remove jobs from the waiting ones, and return them; they stay in flight until handed on.
+
+        Jobs whose copy could not be written before are left where they are.
+        """
         if taken := [work for work in works if work not in self._kept]:
             self._unqueue(set(taken))
             self.in_flight += len(taken)
@@ -131,7 +152,11 @@ class JobsInFlight(SharesInFlight):
         return taken
 
     def try_to_release(self, work: ShareWork) -> bool:
-        """Remove a surplus job that can afford to lose this delivery; return False for others."""
+        """Remove an unstarted job and return True, if the caller may release it to the broker.
+
+        A release uses up a delivery, so it is allowed only in the first one, and only if the limit
+        leaves enough.
+        """
         if work.deliveries > 1 or not self._can_spare_one:
             return False
         self.locked.discard(work)
@@ -139,18 +164,18 @@ class JobsInFlight(SharesInFlight):
         return True
 
     def keep(self, work: ShareWork) -> None:
-        """Queue a surplus job again, because its copy could not be written."""
+        """Queue a job here again, because its copy for other workers could not be written."""
         self._kept.add(work)
         self.put_back([work])
 
     def survived(self, work: ShareWork) -> None:
-        """Note that a call or a dead letter has ended; a copy that has failed proves nothing."""
+        """Stop suspecting a job of crashing workers, if its call or its dead letter has ended."""
         if work.began_s or work.problem:
             self._suspects.discard(work)
 
     @property
     def _can_spare_one(self) -> bool:
-        """Whether the group's limit of deliveries lets a job lose its first one without harm."""
+        """Whether a job can be released once without being suspected of crashing workers."""
         return self.first_suspect_delivery > 2
 
     def _note_recent(self, work: ShareWork) -> None:

@@ -1,4 +1,6 @@
-"""Lets a job that is suspected of killing workers run alone in its process.
+"""Quarantine: lets a job that is suspected of crashing workers run alone in its process.
+
+Such a job, a *suspect*, has been delivered several times without being finished.
 
 A crash costs every job that the process holds a delivery, whatever its queue. So all queues in
 one event loop share a quarantine:
@@ -23,45 +25,51 @@ from .jobs_in_flight import JobsInFlight
 
 CHECK_EVERY_S: Final = 0.05
 HEAD_START_S: Final = 0.04
-"""The time for the suspects that a crash has released, before its other jobs start again."""
+"""How long no job starts after a redelivery that suggests a crash.
+
+The other jobs of that crash can arrive meanwhile, so that the suspected ones are isolated first.
+"""
 
 
 class Member(Protocol):
-    """The source of a queue with a share group; others have no suspects, and only have to wait."""
+    """A share group's worker, as seen by the `Quarantine` that makes suspect jobs run alone."""
 
     dispatcher: Dispatcher[ShareWork]
     jobs: JobsInFlight
 
     @property
     def is_settled(self) -> bool:
-        """Whether no job runs, or is on its way to or from the cluster."""
+        """Whether no job is running, being fetched, or waiting for a write or an acceptance."""
         ...
 
     def suspect_to_keep(self, running: Collection[Work]) -> ShareWork | None:
-        """Return the suspect that runs, or that waits for these jobs."""
+        """Return the job that may be crashing workers, if this worker is to run it alone.
+
+        It is running already, or may wait for the `running` jobs to end. Otherwise returns None.
+        """
         ...
 
     def give_back(self) -> None:
-        """Give back the jobs that cannot start soon."""
+        """Let other workers have the fetched jobs that cannot start here soon."""
         ...
 
 
 class Quarantine:
-    """The workers of one process."""
+    """Stops all workers of a process from starting jobs, while one that may crash it runs alone."""
 
     def __init__(self) -> None:
         """Start without workers."""
         self.suspect: ShareWork | None = None
-        """The job that is to run alone."""
+        """The job that may be crashing workers, and runs alone or waits to do so, if any."""
         self.is_watching = False
-        """Whether the arrival of any job needs an `update`."""
+        """Whether a job is or may soon be isolated, so that each new job needs an `update`."""
         self._holder: Member | None = None
         self._workers: dict[Dispatcher[Any], Member | None] = {}
         self._held_until_s = 0.0
         self._timer: asyncio.TimerHandle | None = None
 
     def add(self, dispatcher: Dispatcher[Any], member: Member | None) -> None:
-        """Include a worker that starts."""
+        """Register a worker; `member` is None in a consumer group, which only has to wait."""
         self._workers[dispatcher] = member
         dispatcher.is_held = self.suspect is not None
 
@@ -71,11 +79,18 @@ class Quarantine:
         self.update()
 
     def expect_suspects(self) -> None:
-        """Start nothing for a moment: a job has come that may crash before they are seen."""
+        """Start no job for HEAD_START_S, because a redelivered job suggests that a worker crashed.
+
+        Jobs that must run alone may follow, and this one could crash the process before they
+        arrive.
+        """
         self._held_until_s, self.is_watching = monotonic_s() + HEAD_START_S, True
 
     def update(self) -> None:
-        """Begin or end a quarantine, and start what may start; repeats while there are suspects."""
+        """Choose the job that has to run alone, if any, and block or unblock the workers for it.
+
+        A timer repeats this while any job is suspected of crashing workers.
+        """
         members, now_s = list(filter(None, self._workers.values())), monotonic_s()
         self._holder, self.suspect = self._choose(members)
         is_on = self.suspect is not None or now_s < self._held_until_s
@@ -103,7 +118,10 @@ class Quarantine:
         return None, None
 
     def _allowed(self, now_s: float) -> Dispatcher[Any] | None:
-        """Return the suspect's dispatcher if the other queues are out of its way."""
+        """Return the dispatcher of the job that has to run alone, if it may start; otherwise None.
+
+        It may when the other queues are idle, or when it has waited long enough.
+        """
         if (holder := self._holder) is None or self.suspect is None:
             return None
         holder.jobs.is_drain_over = holder.jobs.has_waited_enough(self.suspect, now_s)
@@ -119,5 +137,5 @@ _quarantines: Final = WeakKeyDictionary[object, Quarantine]()
 
 
 def current_quarantine() -> Quarantine:
-    """Return the quarantine of the running event loop."""
+    """Return the `Quarantine` that all workers of the running event loop share."""
     return _quarantines.setdefault(asyncio.get_running_loop(), Quarantine())

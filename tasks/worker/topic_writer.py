@@ -23,7 +23,10 @@ class TopicWriter:
     async def write(
         self, topic: SideTopic, value: bytes, key: bytes | None = None, partition: int | None = 0
     ) -> None:
-        """Return when the cluster has a record; raises KafkaError."""
+        """Write a record and wait for its acknowledgement; raises KafkaError.
+
+        The topic is created if it is missing.
+        """
         limit = asyncio.timeout(self._timeout_ms / 1000)
         try:
             async with limit:

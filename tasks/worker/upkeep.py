@@ -36,14 +36,14 @@ from .receipt_writer import receipt_topic
 log = logging.getLogger("minikafka.client.worker")
 
 RAISED: Final = {WINDOW: "4000", LIMIT: "10"}
-"""The highest values that brokers accept by default."""
+"""The share group's configs that a worker raises, to the most that brokers allow by default."""
 DELETE_EVERY_S: Final = 10.0
 IDLE_ROUNDS: Final = 6
-"""While the topic seems to stay empty, only every so many rounds look for finished jobs."""
+"""While the topic stays empty, only one in this many rounds looks for jobs to delete."""
 
 
 class Upkeep(AdminClient):
-    """An admin client for one queue."""
+    """An admin client that sets up a queue's topics and group, and deletes its finished jobs."""
 
     def __init__(self, queue: Queue, supervisor: Supervisor) -> None:
         """`supervisor` reports the failures of `delete_finished`."""
@@ -122,7 +122,7 @@ class Upkeep(AdminClient):
         return {name: each.leader_epoch for name, each in found.items()}
 
     async def _prepare_receipts(self, topic: SideTopic) -> None:
-        """Create the topic, or let its retention follow `keep_done`; a refusal stops no worker."""
+        """Create the topic for finished jobs, or update its retention; an error is only logged."""
         network, resource = self._require_running(), ConfigResource.topic(topic.name)
         try:
             await ensure_topic(network, topic, self._timeout_ms)
@@ -142,7 +142,10 @@ class Upkeep(AdminClient):
             )
 
     async def _replace_other_kind(self) -> None:
-        """Delete a group of the other kind, unless a job would run twice."""
+        """If the queue's `share` option has changed, delete the old group of the other type.
+
+        Raises KafkaError if that group has members, or if finished jobs would run again.
+        """
         kind = await group_kind(self, self._group)
         if kind is None or kind.is_share == self._queue.share:
             return
@@ -191,5 +194,5 @@ def _activity(statistics: WorkStatistics) -> int:
 
 
 def _starts_in(progress: dict[TopicPartition, Progress]) -> dict[TopicPartition, int]:
-    """Return the group's start in the partitions that have records below it."""
+    """Return the offsets below which all jobs are finished, where there are any to delete."""
     return {name: each.start for name, each in progress.items() if each.start > each.first}

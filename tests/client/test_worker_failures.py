@@ -432,7 +432,7 @@ def handle(record):
         print("hangs", flush=True)
         time.sleep(3600)
 
-minikafka.client.work.waits.HURRIED_S = float(sys.argv[3])
+minikafka.client.work.waits.SHORT_WAIT_S = float(sys.argv[3])
 consumer = Consumer("in", bootstrap_servers=sys.argv[1], group_id="g", auto_offset_reset="earliest")
 Worker(consumer, handle, concurrency=eval(sys.argv[2]), stop_timeout_s=3600).run_forever()
 """

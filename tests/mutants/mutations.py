@@ -1995,8 +1995,8 @@ MUTATIONS = (
     _mutation(
         "retry now: planned jobs run too",
         "tasks/formats/instructions.py",
-        "self.hurries(record) and is_retry(record)",
-        "self.hurries(record)",
+        "self.leaves_early(record) and is_retry(record)",
+        "self.leaves_early(record)",
         "tests/tasks/admin/test_retry_now.py",
     ),
 )

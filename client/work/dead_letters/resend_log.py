@@ -22,11 +22,11 @@ from ...record import ConsumerRecord
 
 LOG_SUFFIX: Final = ".resend-log"
 BLOCK_OFFSETS: Final = 1024
-"""The letters of a batch are in one block of this many offsets, with one bit for each."""
+"""The resend log groups dead letters in blocks of this many offsets, with one bit for each."""
 
 
 class Batch(NamedTuple):
-    """Some letters of one block."""
+    """A set of dead letters in one partition, as a bitmap over a block of BLOCK_OFFSETS offsets."""
 
     partition: int
     block: int
@@ -44,14 +44,14 @@ class Batch(NamedTuple):
 
 
 class Claim(NamedTuple):
-    """A batch that a run may be writing."""
+    """An entry of the resend log, which announces that a batch of dead letters is being resent."""
 
     offset: int
     batch: Batch
     ends: list[tuple[str, int, int]]
     """Topic, partition and end offset of the destinations, before the batch was written."""
     digest: str = ""
-    """That of the only record, if it has no room for the header that names its letter."""
+    """The hash of the batch's only record, if that is too large for the identifying header."""
 
 
 class ResendLog:
@@ -63,7 +63,7 @@ class ResendLog:
         self.next_offset = 0
         self.open_claim: Claim | None = None
         self.destinations: set[str] = set()
-        """The topics to which any claim has written."""
+        """The original topics to which dead letters were resent, or were about to be."""
 
     def __contains__(self, place: Any) -> bool:
         """Return whether the letter at this partition and offset was resent."""
@@ -77,21 +77,25 @@ class ResendLog:
         self._blocks[key] = self._blocks.get(key, 0) | batch.bits
 
     def beyond(self, other: "ResendLog") -> list[Batch]:
-        """Return the letters that the other log lacks."""
+        """Return the dead letters that are resent according to this log, but not to `other`."""
         new = {key: bits & ~other._blocks.get(key, 0) for key, bits in self._blocks.items()}
         return [Batch(*key, bits) for key, bits in new.items() if bits]
 
     def claim(self, batch: Batch, ends: list[tuple[str, int, int]], digest: str = "") -> bytes:
-        """Return the entry that claims a batch, if it becomes the next one of the log."""
+        """Return the log entry that announces the resend of a batch.
+
+        It is valid only if it is written at `next_offset`. `ends` has the end offsets of the
+        partitions to which the batch goes.
+        """
         more = {"digest": digest} if digest else {}
         return self._encode(batch, claim=self.next_offset, ends=ends, **more)
 
     def result(self, claim: Claim, written: Batch) -> bytes:
-        """Return the entry that ends a claim."""
+        """Return the log entry that closes `claim`, and says which of its letters were resent."""
         return self._encode(written, result_of=claim.offset)
 
     def apply(self, record: ConsumerRecord) -> None:
-        """Read the next entry; raises ValueError for a record that is none."""
+        """Apply the next record of the resend log; raises ValueError if it is not a valid entry."""
         try:
             fields = json.loads(record.value)
             if fields["topic_id"] == self._topic_id:

@@ -119,7 +119,10 @@ class DeadLetterTopic:
         return ResendResult(resent, selected - resent)
 
     async def resent_offsets(self) -> Container[tuple[int, int]]:
-        """Return partition and offset of the resent letters, for `in`; raises as `letters` does."""
+        """Return the resent dead letters, as a container that supports `(partition, offset) in`.
+
+        Raises the same errors as `letters`.
+        """
         async with self._open() as run:
             await run.note_unfinished()
             return run.resent

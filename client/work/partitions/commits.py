@@ -11,10 +11,10 @@ large, the commit goes without it.
 Commits run one after the other, so that an older one never overwrites a newer one. Each has a task
 of its own: a caller that stops waiting leaves no commit half-way. Only `close` ends them all.
 
-A consumer that uses assign() is no member of its group, and the coordinator deletes old offsets of
-a group without members. So every COMMIT_ALL_MS, the offsets of partitions without new records are
-committed again. This is a commit of its own: if it fails, because a topic was deleted for example,
-the others still succeed.
+A consumer that uses assign() is not a member of its group, and the coordinator deletes old offsets
+of a group without members. So every COMMIT_ALL_MS, the offsets of partitions without new records
+are committed again. This is a commit of its own: if it fails, because a topic was deleted for
+example, the others still succeed.
 """
 
 import asyncio
@@ -82,7 +82,7 @@ class WorkCommits:
         return not self._tasks
 
     def forget(self, names: Collection[TopicPartition]) -> None:
-        """Drop what is left of commits for partitions that the ledger no longer has."""
+        """Forget pending commit state for partitions that the worker has given up; here, none."""
 
     def cancel(self) -> None:
         """End the running commits, which would otherwise be sent again."""

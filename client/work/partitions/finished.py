@@ -46,13 +46,16 @@ class Span(NamedTuple):
 
 
 class Finished(NamedTuple):
-    """The finished records of a partition from some offset on: most of those in `spans`."""
+    """Which records of a partition are finished beyond its committed offset.
+
+    These are the offsets in `spans`, except those in `unfinished`.
+    """
 
     topic_id: bytes
     newest_ms: int
     spans: tuple[Span, ...]
     unfinished: tuple[int, ...]
-    """In ascending order; each is in a span."""
+    """The offsets within `spans` that are not finished, in ascending order."""
 
     @property
     def size(self) -> int:
@@ -81,19 +84,22 @@ class ReadRecords:
     __slots__ = ("_newest_ms", "_spans", "_to_repeat", "topic_id")
 
     def __init__(self, finished: Finished | None = None) -> None:
-        """Start with what an earlier worker has committed, or with nothing."""
+        """Start with the finished records that an earlier worker's commit lists, if any."""
         self.topic_id, self._newest_ms, spans, unfinished = finished or (NO_TOPIC_ID, -1, (), ())
         self._spans: list[Span] = list(spans)
         self._to_repeat: set[int] = set(unfinished)
-        """The offsets in the spans that are neither finished nor in work."""
+        """The offsets that were read, but are neither finished nor being processed now."""
 
     @property
     def end(self) -> int:
-        """Return the offset from which on no record was read."""
+        """Return the offset after the last record that was read; 0 if there is none."""
         return self._spans[-1].last + 1 if self._spans else 0
 
     def read(self, records: Sequence[ConsumerRecord], topic_id: bytes) -> Sequence[ConsumerRecord]:
-        """Note at least one record, in ascending order; return those that need a handler."""
+        """Note fetched records as read, and return those that are not finished or in progress.
+
+        `records` must be in ascending order, and not empty.
+        """
         if topic_id not in (self.topic_id, NO_TOPIC_ID):
             self.topic_id = topic_id
             self.forget_from(0)
@@ -107,12 +113,12 @@ class ReadRecords:
         return wanted
 
     def repeat(self, offset: int) -> None:
-        """Note that this record leaves the worker unfinished."""
+        """Note that this record is given back unfinished, and must be handled when read again."""
         if offset < self.end:
             self._to_repeat.add(offset)
 
     def finish(self, record: ConsumerRecord, topic_id: bytes) -> None:
-        """Note that a record is finished after all, although it has left the worker."""
+        """Note that a record that was given back has finished after all, and needs no repeat."""
         if topic_id == self.topic_id and self._has(record):
             self._to_repeat.discard(record.offset)
 
@@ -123,7 +129,7 @@ class ReadRecords:
         self._to_repeat = {each for each in self._to_repeat if each < offset}
 
     def finished(self, offset: int, in_work: Iterable[int]) -> Finished | None:
-        """Return the finished records from `offset` on; None if there are none."""
+        """Return the finished records from `offset` on, or None; `in_work` are in progress."""
         spans = tuple(
             each._replace(first=max(each.first, offset))
             for each in self._spans
@@ -140,7 +146,10 @@ class ReadRecords:
         self._to_repeat = {each for each in self._to_repeat if each >= offset}
 
     def _is_known(self, record: ConsumerRecord) -> bool:
-        """Return whether this very record was read before; forget others that were in its place."""
+        """Return whether this same record was read before.
+
+        If another record was read at its offset, forget that one and all later ones.
+        """
         if record.offset >= self.end:
             return False
         if self._has(record):
@@ -170,7 +179,10 @@ class ReadRecords:
 
 
 def encode(finished: Finished | None, offset: int, group_id: str, partition: int) -> str:
-    """Return the metadata for a commit of `offset`; it is empty if the topic has no id."""
+    """Return the commit metadata that lists the finished records beyond `offset`.
+
+    It is empty if there are none, or if the topic has no id.
+    """
     if finished is None or finished.topic_id == NO_TOPIC_ID:
         return ""
     steps = [after - before for before, after in pairwise((offset, *finished.unfinished))]
@@ -180,7 +192,10 @@ def encode(finished: Finished | None, offset: int, group_id: str, partition: int
 
 
 def decode(commit: OffsetAndMetadata, group_id: str, partition: int) -> Finished | None:
-    """Return what `encode` has stored for this very commit; None for any other metadata."""
+    """Return the finished records that a commit's metadata lists beyond its offset.
+
+    Returns None unless `encode` made the metadata for this group, partition and offset.
+    """
     try:
         _, topic_hex, _, _, data = commit.metadata.split(" ")
         topic_id = bytes.fromhex(topic_hex)

@@ -29,18 +29,26 @@ class Handovers:
     """The partitions that one worker has to hand over."""
 
     def __init__(self, ledger: WorkLedger, timeout_s: float, *, together: bool = False) -> None:
-        """Start without such partitions; `together` is for the consumer protocol."""
+        """`timeout_s` limits each wait for handlers.
+
+        With `together`, as for KIP-848, all leaving partitions are served until the last one can
+        stop.
+        """
         self.closed: set[TopicPartition] = set()
-        """The worker must start no records of these."""
+        """The partitions being handed over in which the worker must start no more records."""
         self.ready: set[TopicPartition] = set()
-        """Those of them that wait for no handler."""
+        """The partitions in `closed` that wait for no handler, and can be given up now."""
         self._ledger = ledger
         self._timeout_s = timeout_s
         self._together = together
         self._waits: dict[TopicPartition, _Wait] = {}
 
     def update(self, leaving: Collection[TopicPartition], now_s: float) -> None:
-        """Set `closed` and `ready`, given the partitions that the group wants back."""
+        """Advance the handover of the partitions in `leaving`, which the group wants back.
+
+        Afterwards `closed` has those in which no record may start, and `ready` those that can be
+        given up.
+        """
         self.forget(self._waits.keys() - set(leaving))
         self.ready.clear()
         running = {
@@ -65,7 +73,7 @@ class Handovers:
             self.ready.add(name)
 
     def forget(self, names: Collection[TopicPartition]) -> None:
-        """Remove partitions that are given up, or stay."""
+        """Stop tracking partitions that have been given up, or that the worker keeps after all."""
         for name in names:
             self._waits.pop(name, None)
         self.closed.difference_update(names)

@@ -41,7 +41,10 @@ MAX_UNCOMMITTED: Final = 10_000
 """The worker takes no more records of a partition that is this far ahead of its oldest unfinished
 one. A commit may be unable to store that the records in between are done."""
 MAX_OUTPUTS: Final = 100_000
-"""Nor of a partition with this many outputs that wait for a commit, which may be slow or fail."""
+"""The worker takes no more records of a partition with this many uncommitted handler results.
+
+With `exactly_once`, results wait in memory for a commit, which may be slow or fail.
+"""
 
 
 class PartitionWork:
@@ -66,7 +69,7 @@ class PartitionWork:
         self.committed: int | None = None
         """The last offset that this worker has committed; None before its first commit."""
         self.committed_finished = finished
-        """The finished records in the last commit, which may be that of an earlier worker."""
+        """The records beyond the offset that the last commit, of any worker, lists as finished."""
         self.start = offset
         self.read = ReadRecords(finished)
         self.unfinished: dict[int, OffsetWork] = {}
@@ -85,7 +88,7 @@ class PartitionWork:
 
     @property
     def is_far_ahead(self) -> bool:
-        """Return whether MAX_UNCOMMITTED keeps further records out."""
+        """Return whether the next record is MAX_UNCOMMITTED or more beyond the first unfinished."""
         return self.next_offset - self.committable >= MAX_UNCOMMITTED
 
     @property
@@ -95,13 +98,16 @@ class PartitionWork:
 
     @property
     def uncommitted(self) -> int:
-        """Return how many offsets are done, but not according to the last commit."""
+        """Return how many offsets are done that the last commit does not cover."""
         now, then = self.finished, self.committed_finished
         passed = self.committable - self.stored_offset
         return max(passed + (now.size if now else 0) - (then.size if then else 0), 0)
 
     def inherit(self, former: "PartitionWork", topic_id: bytes) -> None:
-        """Add what this worker finished in an earlier assignment, unless the group has moved on."""
+        """Take over the records that this worker finished when it last owned the partition.
+
+        This does nothing if the topic was replaced, or the group's offset has changed since then.
+        """
         was_reset = former.committed_finished is not None and self.committed_finished is None
         if (former.read.topic_id, former.stored_offset) == (topic_id, self.start) and not was_reset:
             own = former.read.finished(self.start, ())
@@ -123,7 +129,7 @@ class OffsetWork(Work):
         self.lane = lane
 
     def is_for(self, record: ConsumerRecord, topic_id: bytes) -> bool:
-        """Return whether the record at this offset is the same, and not one that replaced it."""
+        """Return whether `record` is this same record, and not another one at the same offset."""
         own = self.record.leader_epoch, self.record.timestamp, self.topic_id
         return own == (record.leader_epoch, record.timestamp, topic_id)
 
@@ -134,11 +140,11 @@ class Output(NamedTuple):
     work: OffsetWork
     records: list[ProducerRecord]
     is_dead_letter: bool = False
-    """If so, `records` are the forms of the letter, and only the first is written."""
+    """If True, `records` are versions of one dead letter, and only the first is written."""
 
 
 class WorkLedger(InFlight[OffsetWork]):
-    """The records in work of a worker that reads partitions."""
+    """The unfinished records of a consumer group's worker: which run next, and what to commit."""
 
     def __init__(
         self,
@@ -149,24 +155,29 @@ class WorkLedger(InFlight[OffsetWork]):
         is_ordered: bool = True,
         skips_finished: bool = True,
     ) -> None:
-        """Start without records. With `exactly_once`, only a committed offset finishes a record."""
+        """`slots` limits the running records, and `max_in_flight` the unfinished ones.
+
+        With `is_ordered`, records with the same key run in order; with `by_partition`, all of a
+        partition do. With `skips_finished`, a finished record is not handled again when it is read
+        again.
+        """
         super().__init__(slots, max_in_flight)
         self.share = self.portion = 1
-        """How many records of a partition may be in work, and how many to take at least at once."""
+        """A partition's limit of unfinished records, and the least room for which it takes more."""
         self.partitions: dict[TopicPartition, PartitionWork] = {}
         self.former: dict[TopicPartition, PartitionWork] = {}
         """The partitions that were revoked or lost with running or uncommitted records."""
         self._excused: dict[TopicPartition, int] = {}
-        """How many records of each partition do not count towards its share; see `limits`."""
+        """For each partition, how many records wait for a retry and do not count to its limit."""
         self._by_partition = by_partition
         self._is_ordered = is_ordered
         self._skips_finished = skips_finished
         self._orphans: dict[tuple[TopicPartition, int], OffsetWork] = {}
         """The running records of partitions that were revoked or lost, by their offset."""
         self._first: dict[Any, OffsetWork] = {}
-        """The first record of each lane, which may belong to a partition that was lost."""
+        """The first unfinished record of each key or partition that is handled in order."""
         self._waiting: dict[Any, deque[OffsetWork]] = {}
-        """The other records of each lane that has any."""
+        """The records that wait behind the first one of their key or partition."""
 
     def open(
         self,
@@ -175,7 +186,7 @@ class WorkLedger(InFlight[OffsetWork]):
         finished: Finished | None = None,
         topic_id: bytes | None = None,
     ) -> None:
-        """Add a partition without records, so that the offset where it starts is committed.
+        """Start to track a partition at `offset`, so that this offset is committed at once.
 
         Without a committed offset, the next worker would apply auto_offset_reset again, and with
         "latest" skip the records that arrive in between. `finished` is from the commit there.
@@ -229,7 +240,7 @@ class WorkLedger(InFlight[OffsetWork]):
         partition.next_offset = records[-1].offset + 1
 
     def done(self, work: OffsetWork) -> None:
-        """Remove a finished record; the next one of its lane becomes ready."""
+        """Remove a finished record; the next one that had to wait for it becomes ready."""
         self.running.discard(work)
         del work.partition.unfinished[work.record.offset]
         self.in_flight -= 1
@@ -238,7 +249,7 @@ class WorkLedger(InFlight[OffsetWork]):
         self._leave_lane(work.lane)
 
     def set_aside(self, work: OffsetWork) -> None:
-        """Also let the next record of its lane start: the handler has finished with this one."""
+        """Let a record wait for its dead letter to be written, without blocking its key."""
         self._leave_lane(work.lane)
         work.lane = None
         super().set_aside(work)
@@ -254,7 +265,10 @@ class WorkLedger(InFlight[OffsetWork]):
             del self._first[lane]
 
     def done_late(self, work: OffsetWork) -> None:
-        """Remove a record that was finished after the worker lost it; skip it if it returns."""
+        """Remove a record that finished after its partition was lost, and remember it as done.
+
+        If the partition returns, the record is not handled again.
+        """
         name = work.partition.name
         partition = self.partitions.get(name) or self.former.get(name)
         if partition is not None and self._orphans.get(_place(work)) is work:
@@ -270,7 +284,7 @@ class WorkLedger(InFlight[OffsetWork]):
         }
 
     def changed(self) -> dict[TopicPartition, int]:
-        """Like `committable`, but also for partitions where only the finished records differ."""
+        """Return the offsets to commit, if they or the finished records beyond them changed."""
         return self.committable() | {
             name: partition.committable
             for name, partition in self.partitions.items()
@@ -293,7 +307,7 @@ class WorkLedger(InFlight[OffsetWork]):
         offsets: dict[TopicPartition, int],
         finished: Mapping[TopicPartition, Finished | None] | None = None,
     ) -> None:
-        """Note that these offsets were committed, with these finished records."""
+        """Note a successful commit of `offsets`, whose metadata listed the `finished` records."""
         for name, offset in offsets.items():
             partition = self.partitions.get(name)
             if partition is not None:
@@ -304,7 +318,10 @@ class WorkLedger(InFlight[OffsetWork]):
                     del partition.outputs[done]
 
     def keep(self, work: OffsetWork, records: list[ProducerRecord], is_dead_letter: bool) -> Output:
-        """Keep the output of a record for the next commit; it replaces that of an earlier call."""
+        """Keep the records to write for `work` until its offset is committed (`exactly_once`).
+
+        They replace those of an earlier call for the same record.
+        """
         output = work.partition.outputs[work.record.offset] = Output(work, records, is_dead_letter)
         return output
 
@@ -343,7 +360,7 @@ class WorkLedger(InFlight[OffsetWork]):
         return limits
 
     def retrying(self) -> Counter[TopicPartition]:
-        """Count the records that wait for a retry, their own or that of their key."""
+        """Count, by partition, the records that wait for their own retry or that of their key."""
         counts = Counter[TopicPartition]()
         if not self._by_partition:  # Otherwise no later record could run anyway.
             for work in self.postponed():
@@ -351,7 +368,7 @@ class WorkLedger(InFlight[OffsetWork]):
         return counts
 
     def stalled(self, assigned: Collection[TopicPartition]) -> list[PartitionWork]:
-        """Return the partitions that can neither run nor admit a record before a retry."""
+        """Return the partitions that can neither run nor take a record until a retry is due."""
         if not (retrying := self.retrying()):
             return []
         is_all_retrying = retrying.total() == self.in_flight
@@ -364,7 +381,7 @@ class WorkLedger(InFlight[OffsetWork]):
         ]
 
     def makes_room(self, work: OffsetWork) -> bool:
-        """Return whether the end of this record has made room for the next `portion`."""
+        """Return whether finishing this record has freed just enough room to fetch more."""
         unfinished = len(work.partition.unfinished)
         if self._excused:
             unfinished -= self._excused.get(work.partition.name, 0)
@@ -414,11 +431,15 @@ class WorkLedger(InFlight[OffsetWork]):
         ]
 
     def uncommitted(self, names: Iterable[TopicPartition]) -> int:
-        """Return how many offsets of these partitions are done, but not according to a commit."""
+        """Return how many offsets of these partitions are done, but not covered by a commit."""
         return sum(self.partitions[name].uncommitted for name in names if name in self.partitions)
 
     def _continues(self, partition: PartitionWork, record: ConsumerRecord, lane: Any) -> bool:
-        """Return whether this record is in work already, perhaps since an earlier assignment."""
+        """Return whether a fetched record is in progress already, and so must not be queued.
+
+        A call that still runs from an earlier assignment of the partition is adopted by the current
+        one.
+        """
         topic_id, place = partition.read.topic_id, (partition.name, record.offset)
         if (work := partition.unfinished.get(record.offset)) is not None:
             if work.is_for(record, topic_id):
@@ -448,7 +469,7 @@ class WorkLedger(InFlight[OffsetWork]):
                     self._enqueue(work)
 
     def _enqueue(self, work: OffsetWork) -> None:
-        """Queue a record behind the others of its lane, or make it ready if there are none."""
+        """Queue a record behind those that must run before it; make it ready if there are none."""
         lane = work.lane
         if lane is not None:
             if lane in self._first:
@@ -466,13 +487,16 @@ def _place(work: OffsetWork) -> tuple[TopicPartition, int]:
 
 
 def _move(work: OffsetWork, partition: PartitionWork) -> None:
-    """Let the end of a running record count for another assignment of its partition."""
+    """Move a running record to `partition`, so that it counts there when it finishes."""
     partition.unfinished[work.record.offset] = work.partition.unfinished.pop(work.record.offset)
     work.partition = partition
 
 
 def _lane(name: TopicPartition, key: Any) -> Any:
-    """Return the lane of a record; None without a key. A deserialized key may be unhashable."""
+    """Return the value that is equal for records that must run in order: partition and key.
+
+    Returns None without a key. A deserialized key that is not hashable is replaced by its repr.
+    """
     if key is None:
         return None
     try:

@@ -57,7 +57,7 @@ from .ledger import MAX_UNCOMMITTED, OffsetWork, Output, WorkLedger
 from .transactions import WorkTransactions
 
 RETURN_COMMIT_S: Final = 1.0
-"""How long new handlers wait for the commit of a partition that has returned."""
+"""How long handlers wait for the commit of earlier work when a lost partition comes back."""
 
 
 class PartitionSource:
@@ -99,7 +99,7 @@ class PartitionSource:
         """Until when to wait for the last commit, in the time of the event loop."""
         self._is_turn_complete = True
         self._is_rebalancing = False
-        """Whether partitions were given up that the consumer still has."""
+        """Whether a rebalance is under way in which the worker has already given up partitions."""
         self._returned: set[TopicPartition] = set()
         """The assigned partitions that this worker has lost before their last commit."""
         listener = _Listener(self._release, self._end_rebalance)
@@ -196,14 +196,21 @@ class PartitionSource:
             self._warn_about_repeats(names)
 
     def _leave_deleted(self, names: Collection[TopicPartition]) -> None:
-        """Drop the records of topics that were created again; continue when no commit has any."""
+        """Drop the waiting records of partitions whose topic was deleted and created again.
+
+        Once no commit is running, the consumer restarts in the new topic.
+        """
         self._take_back(names)
         if self._commits.is_idle:
             self._forget(names)
             self.feed.restart(names)
 
     def _read_again(self) -> None:
-        """Continue at the stored offsets; the ledger recognises the records that are finished."""
+        """After an outage, read all partitions again from their committed offsets.
+
+        The cluster may have been restored from a backup. Records that are unchanged and finished
+        are skipped.
+        """
         if self.dispatcher.runner is None:  # The worker starts or closes.
             return
         self.dispatcher.empty_runner()
@@ -212,14 +219,20 @@ class PartitionSource:
         self.feed.read_again()
 
     def _let_go(self, names: Collection[TopicPartition]) -> None:
-        """Forget partitions that may return."""
+        """Stop tracking partitions, but keep the start offsets of those without a commit.
+
+        They may be assigned to this worker again.
+        """
         for name in self._ledger.partitions.keys() & names:
             if (partition := self._ledger.partitions[name]).committed is None:
                 self.feed.keep_start(name, partition.start)
         self._forget(names)
 
     async def _commit_returned(self) -> None:
-        """Commit earlier work before the next handler starts, which may block the loop again."""
+        """Commit the earlier work of partitions that were lost and are assigned again.
+
+        This comes before the next handler, which may block the event loop and lose them again.
+        """
         names, self._returned = self._returned, set()
         self._note_positions(self._ledger.open)
         async with self.dispatcher.waits.until(asyncio.get_running_loop().time() + RETURN_COMMIT_S):
@@ -250,7 +263,7 @@ class PartitionSource:
                 note(name, position)
 
     def _open(self, name: TopicPartition, offset: int) -> None:
-        """Add a partition to the ledger, with the records that its last owner has finished."""
+        """Start to track a partition, with the finished records that its last commit lists."""
         if name in self._ledger.partitions:
             return
         group_id, commit = self._consumer.group_id, self.feed.start_of(name)
@@ -261,7 +274,7 @@ class PartitionSource:
             self._ledger.open(name, commit.offset, finished, self.feed.topic_id_at(name))
 
     def _limit_consumer(self) -> None:
-        """Let the consumer return as many records of each partition as the ledger has room for."""
+        """Let the consumer return only as many records of each partition as there is room for."""
         limits = self._ledger.limits(self._consumer.assignment())
         self.feed.limit(limits | dict.fromkeys(self._handovers.closed & limits.keys(), 0))
 
@@ -279,7 +292,7 @@ class PartitionSource:
             self._limit_consumer()
 
     def _hand_over(self, now_s: float) -> None:
-        """Take the next steps for the partitions that a cooperative group wants back."""
+        """Wind down the partitions that a cooperative group wants back; release the idle ones."""
         handovers = self._handovers
         if self._is_rebalancing:
             return
@@ -340,7 +353,7 @@ class PartitionSource:
             log.warning(text, len(left), self._stop_timeout_s)
 
     async def _retire(self) -> None:
-        """Hand over the partitions without a running handler."""
+        """While the worker stops, give up the partitions in which no handler is running."""
         ledger = self._ledger
         busy = {name for name, partition in ledger.partitions.items() if partition.unfinished}
         self._is_retiring = self.feed.retire(busy)
@@ -366,7 +379,7 @@ class PartitionSource:
         self._is_rebalancing = True
 
     def _warn_about_repeats(self, names: Collection[TopicPartition]) -> None:
-        """Log what the next owner of these partitions handles again: all but committed records."""
+        """Warn of the running and uncommitted records, which the next owner may handle again."""
         running = self._ledger.unfinished(names)
         finished = self._ledger.uncommitted(names) if self._consumer.group_id else 0
         if running or finished:

@@ -47,8 +47,11 @@ TRANSACTION_TIMEOUT_MS: Final = 10_000
 _PRODUCER_ENDED: Final = frozenset(
     {ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_ID_MAPPING, ErrorCode.INVALID_TXN_STATE}
 )
-"""No other worker has the id of the worker's own producer. So the cluster has aborted a slow
-transaction, or has deleted the id after a long time without transactions."""
+"""The errors after which the worker creates a new transactional producer.
+
+No other worker has its transactional id, so nobody has fenced it. The cluster has aborted a slow
+transaction, or has expired the id.
+"""
 _OUTPUT_REFUSED: Final = frozenset(
     {
         ErrorCode.INVALID_RECORD,
@@ -66,7 +69,7 @@ _OUTPUT_REFUSED: Final = frozenset(
 
 
 class _Unwritable(Exception):
-    """An output of the transaction cannot be written."""
+    """A record that a handler returned, or a dead letter, cannot be written in the transaction."""
 
     def __init__(self, reason: Exception, split: int) -> None:
         self.reason = reason
@@ -119,16 +122,22 @@ class WorkTransactions(WorkCommits):
                 await self._producer.close(ABORT_S)
 
     def forget(self, names: Collection[TopicPartition]) -> None:
-        """Keep a transaction in doubt from finishing later records with the same offsets."""
+        """Remove these partitions from a transaction whose outcome is unknown.
+
+        Otherwise its late commit would mark other records at the same offsets as finished.
+        """
         for name in names:
             if self._in_doubt is not None:
                 self._in_doubt.pop(name, None)
 
     def _end_background(self) -> None:
-        """Let it finish: otherwise its output would have to be written again."""
+        """Do not cancel the background commit, or its output would have to be written again."""
 
     def _changed(self) -> dict[TopicPartition, int]:
-        """A record beyond the committed offset is not finished: its output is not written yet."""
+        """Return only the offsets that have advanced.
+
+        Records beyond them do not count as finished, because their output is not written yet.
+        """
         return self._ledger.committable()
 
     def _new_producer(self) -> Producer:
@@ -170,7 +179,10 @@ class WorkTransactions(WorkCommits):
             await self._write(offsets)
 
     async def _write(self, offsets: dict[TopicPartition, int]) -> None:
-        """Commit the offsets with their output: in one transaction, unless an output fails."""
+        """Commit the offsets and the handlers' output in one transaction.
+
+        If an output cannot be written, split the outputs over several transactions to find it.
+        """
         offsets, outputs = dict(offsets), self._ledger.outputs(offsets)
         parts = [outputs]  # The last one is next.
         letters = [each for each in outputs if each.is_dead_letter]
@@ -199,7 +211,10 @@ class WorkTransactions(WorkCommits):
                     outputs[0] = letter
 
     async def _may_write_letters(self) -> bool:
-        """Create their topic if it is missing; return False after an error, and in its backoff."""
+        """Create the dead-letter topic if it is missing, and return whether it can be used.
+
+        Returns False if that fails, and during the backoff after a failure.
+        """
         letters = cast(LetterWriter, self._letters)
         if letters.supervisor.backoff_s(letters.task):
             return False
@@ -211,7 +226,7 @@ class WorkTransactions(WorkCommits):
         return True
 
     def _next_form(self, letter: Output, error: Exception) -> Output | None:
-        """Return a dead letter in the form to try after this error; None if there is none."""
+        """Return the next version of a dead letter to try after `error`; None if none is left."""
         letters, (failed, *others) = cast(LetterWriter, self._letters), letter.records
         if (timeless := without_timestamp(failed, error)) is not None:
             return letter._replace(records=[timeless, *others])
@@ -225,7 +240,11 @@ class WorkTransactions(WorkCommits):
     def _hold_back(
         self, letters: list[Output], parts: list[list[Output]], offsets: dict[TopicPartition, int]
     ) -> None:
-        """Remove from a commit these letters, and what follows them in their partitions."""
+        """Leave dead letters that cannot be written now out of a commit.
+
+        Lowers `offsets` to their records, and removes them and later outputs of their partitions
+        from `parts`.
+        """
         for work in (letter.work for letter in reversed(letters)):
             offsets[work.partition.name] = work.record.offset
             if work.partition.committed == work.record.offset:

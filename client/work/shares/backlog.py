@@ -1,4 +1,4 @@
-"""Finds the records that retention has deleted before a share group has got them.
+"""Finds the records that retention has deleted before a share group has delivered them.
 
 A broker skips them without a word. So the worker compares the group's progress with the start of
 the log: before its first fetch, and then every CHECK_EVERY_S.
@@ -34,27 +34,31 @@ class ShareOffsets(NamedTuple):
     high_watermark: int
 
     def is_stalled_by(self, unfinished: ConsumerRecord, window: int) -> bool:
-        """Return whether this record keeps later ones out, and most of the window is finished."""
+        """Return whether the record `unfinished` holds up the partition.
+
+        The broker delivers only `window` offsets from the oldest unfinished record on. This is True
+        if records wait beyond those, and at least half of those are finished.
+        """
         end_offset = unfinished.offset + window
         return self.high_watermark > end_offset and self.offset >= end_offset - window // 2
 
 
 class Backlog:
-    """What one worker has seen of its group since the last check."""
+    """Counts the records that retention deleted before the share group delivered them."""
 
     def __init__(self) -> None:
         """Start before the first check."""
         self._taken: defaultdict[tuple[str, int], set[int]] = defaultdict(set)
-        """The offsets of this worker, by topic and partition."""
+        """The offsets delivered to this worker since the last check, by topic and partition."""
         self._offsets: dict[TopicPartition, int] = {}
 
     def take(self, records: Iterable[ConsumerRecord]) -> None:
-        """Note records that this worker has."""
+        """Note records that were delivered to this worker, so that they do not count as missed."""
         for record in records:
             self._taken[record[:2]].add(record.offset)
 
     def check(self, progress: dict[TopicPartition, ShareOffsets]) -> dict[TopicPartition, int]:
-        """Return how many records of each partition were deleted, and begin the next interval."""
+        """Return, by partition, how many records were deleted undelivered since the last call."""
         deleted: dict[TopicPartition, int] = {}
         for name, (offset, log_start_offset, _) in progress.items():
             first = self._offsets.get(name, offset)
@@ -79,7 +83,10 @@ class Backlog:
 async def fetch_progress(
     network: Network, coordinator: Coordinator, topics: Iterable[str]
 ) -> dict[TopicPartition, ShareOffsets]:
-    """Return the partitions with a leader that the group has started; raises KafkaError."""
+    """Return a share group's progress, and both ends of the log, for each partition.
+
+    Partitions without a leader, or that the group has not started, are left out. Raises KafkaError.
+    """
     known = network.metadata.topics
     names = [TopicPartition(t, index) for t in topics if t in known for index in known[t].available]
     if not names:

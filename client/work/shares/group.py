@@ -42,7 +42,10 @@ DEFAULT_WINDOW: Final = 2000
 DEAD_LETTER_VERSION: Final = 2
 """The level of share.version with KIP-1191."""
 BROKER_WAIT_S: Final = 5.0
-"""How long to wait for a certain broker. One that is down gets the configs before it leads."""
+"""How long to wait for one broker to answer or to learn the group's configs.
+
+A broker that is down is skipped: it gets the configs before it leads a partition.
+"""
 
 Configs = Mapping[str, ConfigEntry]
 
@@ -106,7 +109,7 @@ class _Setup(AdminClient):
             )
 
     async def describe_if_allowed(self, resource: ConfigResource) -> Configs:
-        """Return the configs of a resource; none without the permission."""
+        """Return the configs of a resource, or an empty dict if this client may not read them."""
         try:
             return (await self.describe_configs([resource]))[resource]
         except KafkaError as error:
@@ -115,7 +118,7 @@ class _Setup(AdminClient):
             return {}
 
     async def isolate(self, found: Configs, level: str) -> None:
-        """Let the group have this isolation level, unless the user has chosen the other one."""
+        """Set the group's isolation level; raises KafkaError if the user has set the other one."""
         if _value(found, ISOLATION) == level:
             return
         if _is_set(found, ISOLATION):
@@ -124,12 +127,16 @@ class _Setup(AdminClient):
             raise self._denied(f"cannot read with isolation level {level}", ISOLATION, level)
 
     async def start_at_earliest(self, found: Configs) -> None:
-        """Let the group start at the oldest record of a partition, unless the user has chosen."""
+        """Set the group's offset reset to "earliest", unless the user has set it."""
         if not _is_set(found, RESET) and not await self._set_if_allowed(RESET, "earliest"):
             raise self._denied("may skip the first records", RESET, "earliest")
 
     async def keep_given_up_records(self, found: Configs, worker_topic: str) -> str:
-        """Let the broker write dead letters; return their topic, the worker's if it is allowed."""
+        """Configure the brokers to write the group's dead letters, and return the topic for them.
+
+        Unless the group has such a topic, it is `worker_topic` with the prefix that the brokers
+        require.
+        """
         prefix = await self._prefix()
         name = _value(found, TOPIC) or prefix + worker_topic.removeprefix(prefix)
         if not name.startswith(prefix):
@@ -167,7 +174,7 @@ class _Setup(AdminClient):
         )
 
     async def _prefix(self) -> str:
-        """Return the start that brokers require in the name of a topic for their dead letters."""
+        """Return the prefix that the brokers require in the name of their dead-letter topics."""
         broker = ConfigResource.broker((await self.describe_cluster()).brokers[0].id)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(BROKER_WAIT_S):

@@ -3,8 +3,9 @@
 A worker takes only as many records as it has free slots, so the others remain for other workers.
 Records in backoff stay locked, because each release would count as a delivery.
 
-The broker gives up a record after a limited number of deliveries. A job that kills its worker uses
-them up, and so do the jobs that the worker has held beside it. With `last_delivery` 5:
+The broker gives up a record after a limited number of deliveries. A job that crashes its worker
+uses them up, and so do the other jobs that the worker had at the time. So a record with many
+deliveries is a *suspect*: it may be the cause of the crashes. With `last_delivery` 5:
 
     delivery   the record
     1, 2       runs as usual
@@ -12,7 +13,7 @@ them up, and so do the jobs that the worker has held beside it. With `last_deliv
     5          is spent: it becomes a dead letter without a call
 
 Suspects run from the first to the last in one delivery, and backwards in the other. So those before
-and those after a job that kills the worker all finish.
+and those after a job that crashes the worker all finish.
 
 A finished record comes again if its lock or its acceptance was lost. If it comes to the same
 worker, it is accepted without a call.
@@ -27,7 +28,10 @@ from ..in_flight import InFlight, Work
 
 SUSPECT_DELIVERIES: Final = 2
 MAX_PROBE_RECORDS: Final = 10
-"""In an outage, a worker takes up to so many more records, because its own may always fail."""
+"""How many extra records a worker may take while a handler's Pause has paused it.
+
+It needs new ones to test for recovery, because those that it has may always fail.
+"""
 
 
 class ShareWork(Work):
@@ -39,13 +43,13 @@ class ShareWork(Work):
         """`now_s` is the time at which the record was admitted."""
         super().__init__(record, now_s)
         self.place = record.topic_id, *record[:4], record.leader_epoch
-        """The same in each delivery of a record, but not for a record that has replaced it."""
+        """Identifies the record across deliveries; another record at its offset differs."""
         self.delivery = record
         """The record from the latest delivery, as bytes; it has to be acknowledged with this."""
         self.earlier_deliveries = earlier_deliveries
-        """Those of the records of which this one is a copy; see jobs_in_flight."""
+        """If the record is a copy of a job: the deliveries before it was copied."""
         self.problem: Exception | None = None
-        """Why the record is given up without a call."""
+        """The error for which the record becomes a dead letter without a call, if any."""
         self.locked_s = now_s
         """When the lock has started, or was last renewed."""
 
@@ -60,26 +64,29 @@ class ShareWork(Work):
 
 
 class SharesInFlight(InFlight[ShareWork]):
-    """The records in work of a worker in a share group."""
+    """The unfinished records of a worker in a share group, with their locks and delivery counts."""
 
     def __init__(self, slots: int, max_in_flight: int, accept: Callable[[ShareWork], None]) -> None:
         """`accept` is called for each record that is done; call `confirmed` with its result."""
         super().__init__(slots, max_in_flight)
         self.last_delivery = 2
-        """The delivery count at which a record is spent."""
+        """The delivery count at which a record becomes a dead letter without another call."""
         self.locked: set[ShareWork] = set()
         """The records that are not done and that the worker owns."""
         self._accept = accept
         self._places: dict[object, ShareWork] = {}
-        """The same, and records that still run without their lock."""
+        """The locked records, and those that still run after losing their lock, by identity."""
         self._suspects: set[ShareWork] = set()
         self._unconfirmed = 0
         self._unaccepted: dict[object, None] = {}
-        """The places of the last `max_in_flight` records that are finished but not accepted."""
+        """Identifies the latest finished records whose acceptance the broker has not confirmed.
+
+        If one is delivered again, it is accepted without a call. At most `max_in_flight` are kept.
+        """
 
     @property
     def first_suspect_delivery(self) -> int:
-        """The delivery count from which on a record runs alone."""
+        """The delivery count from which a record may be crashing workers, and so runs alone."""
         return max(self.last_delivery - SUSPECT_DELIVERIES, 2)
 
     def wanted(self, *, is_outage: bool = False) -> int:
@@ -96,7 +103,11 @@ class SharesInFlight(InFlight[ShareWork]):
         return int(are_all_tried and has_room)
 
     def admit(self, works: Iterable[ShareWork]) -> list[ShareWork]:
-        """Add delivered records, and return those to give up: spent, or with a `problem`."""
+        """Add delivered records; return those that must become dead letters without a call.
+
+        These have reached their last delivery, or have a `problem`, such as a failed
+        deserialization.
+        """
         spent: list[ShareWork] = []
         suspects: list[ShareWork] = []
         for work in works:
@@ -128,12 +139,16 @@ class SharesInFlight(InFlight[ShareWork]):
         return spent
 
     def take(self) -> ShareWork | None:
-        """Return the next record to process; beside suspects, only if a crash can harm no other."""
+        """Return the next record to process, or None if none may start.
+
+        While the worker has a record that is suspected of crashing workers, records run one at a
+        time. A crash then counts against no other running record.
+        """
         return None if self._suspects and not self._may_start_suspect() else super().take()
 
     @property
     def unsettled_count(self) -> int:
-        """The records that run, or whose copy, dead letter or acceptance is under way."""
+        """The number of records that run, or wait for a write or an acceptance to be confirmed."""
         waiting = len(self._ready) + len(self._backing_off) + len(self._aside)
         return self.in_flight - waiting + self._unconfirmed
 
@@ -141,7 +156,7 @@ class SharesInFlight(InFlight[ShareWork]):
         return not self.unsettled_count
 
     def survived(self, work: ShareWork) -> None:
-        """Note that a call or a dead letter has ended, and the worker still lives."""
+        """Stop suspecting a record of crashing workers: its call or its dead letter has ended."""
         self._suspects.discard(work)
 
     def done(self, work: ShareWork) -> None:
@@ -154,7 +169,10 @@ class SharesInFlight(InFlight[ShareWork]):
         self._forget(work)
 
     def done_late(self, work: ShareWork) -> None:
-        """Remove a record that was finished after its lock was lost; skip it if it returns."""
+        """Remove a record that finished after its lock was lost, and remember it as done.
+
+        If it is delivered to this worker again, it is accepted without a call.
+        """
         if work not in self.locked:
             self.not_accepted(work)
         self.done(work)
@@ -166,7 +184,7 @@ class SharesInFlight(InFlight[ShareWork]):
             del self._unaccepted[next(iter(self._unaccepted))]
 
     def forget_unaccepted(self) -> None:
-        """Let all records run again if they return, as after a reset of the group's offsets."""
+        """Forget which records are finished but not accepted, so they run if delivered again."""
         self._unaccepted.clear()
 
     def confirmed(self) -> None:
@@ -178,7 +196,10 @@ class SharesInFlight(InFlight[ShareWork]):
         return work in self.locked
 
     def lose(self, works: Iterable[ShareWork]) -> None:
-        """Give up the locks of these records; those that run keep their slots until they end."""
+        """Note that these records are no longer locked for this worker.
+
+        Waiting ones are removed. Running ones count against the concurrency limit until they end.
+        """
         lost = set(works)
         self.locked -= lost
         if waiting := {work for work in lost if not work.is_running}:

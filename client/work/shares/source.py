@@ -246,7 +246,11 @@ class ShareSource:
         self.feed.accept(work.delivery, partial(self._confirmed, work))
 
     def _confirmed(self, work: ShareWork, error: KafkaError | None) -> None:
-        """Continue in any case: the consumer logs a failure, and the record comes again."""
+        """Note the broker's response to the acceptance of a record, and schedule the next calls.
+
+        After an error the worker continues too: the consumer logs it, and the record is delivered
+        again.
+        """
         if error is not None:
             self._records.not_accepted(work)
         self._records.confirmed()
@@ -260,7 +264,7 @@ class ShareSource:
         self.dispatcher.news.fire()
 
     def _release_waiting(self) -> bool:
-        """Let other workers have the records that do not run; return whether any are left."""
+        """Release the records that are not running; return whether any are still in flight."""
         self.dispatcher.empty_runner()
         waiting = [work for work in self._records.locked if not work.is_running]
         self._records.lose(waiting)

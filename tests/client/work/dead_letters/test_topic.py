@@ -331,7 +331,7 @@ async def test_other_records_are_left_out_and_alone_are_an_error(shop, caplog):
         await shop.letters.resend()
     shop.fail([b"a"])
     assert await listed(shop) == [(b"a", False)]
-    assert "no dead letters: 1" in caplog.text
+    assert "not dead letters: 1" in caplog.text
 
 
 @pytest.mark.parametrize(
