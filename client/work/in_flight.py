@@ -116,7 +116,10 @@ class InFlight(ABC, Generic[W]):
         return self.max_in_flight - self.in_flight
 
     def take(self) -> W | None:
-        """Return the next record to process; None if none is ready or no slot is free."""
+        """Mark the next ready record as running, and return it.
+
+        Returns None if no record is ready, or the concurrency limit is reached.
+        """
         if not self._ready or len(self.running) >= self.slots:
             return None
         work = self._ready.popleft()

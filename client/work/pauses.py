@@ -58,14 +58,14 @@ class Pauses(Generic[W]):
     """
 
     def __init__(self, records: InFlight[W], backoff: Backoff) -> None:
-        """Start without a pause."""
+        """`backoff` sets the delays between the calls that test whether an outage is over."""
         self.is_paused = False
         self._records = records
         self._backoff = backoff
         self.is_requested = False
         """Whether the program has paused the worker, or its queue is paused or may be."""
         self.reason = ""
-        """The error with which the present outage has begun."""
+        """The text of the Pause with which a handler has paused the worker; empty if none has."""
         self._hold: Hold | None = None
         self._is_by_program = False
         self._probes: dict[W, float] = {}

@@ -11,7 +11,7 @@ class Quiet:
     """Whether a loop has had nothing to do for QUIET_AFTER_S."""
 
     def __init__(self) -> None:
-        """Begin as if the loop had just been busy."""
+        """Begin as not idle; the idle time counts from the first call of `note`."""
         self.is_quiet = False
         self._since_s: float | None = None
 

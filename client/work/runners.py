@@ -136,7 +136,7 @@ def slots_of(concurrency: Concurrency) -> int:
 
 
 def ahead_of(concurrency: Concurrency) -> int:
-    """Return how many more records to queue, so that no thread waits for the event loop."""
+    """Return how many records to queue in advance, so that no thread waits for the loop."""
     return slots_of(concurrency) if isinstance(concurrency, Threads | Pool | Processes) else 0
 
 

@@ -23,7 +23,7 @@ class Letters(NamedTuple):
     cancelled: Container[str | None]
 
     def is_cancelled(self, letter: DeadLetter) -> bool:
-        """Return whether a letter was not resent, and belongs to a cancelled job."""
+        """Return whether a dead letter belongs to a cancelled job, and was not resent."""
         return not letter.is_resent and id_in(letter.value) in self.cancelled
 
     async def resend(self, **arguments: Any) -> Resent:

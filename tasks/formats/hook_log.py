@@ -48,7 +48,7 @@ class Checkpoint(NamedTuple):
 
 
 def parse_checkpoint(value: bytes) -> Checkpoint | None:
-    """Return the checkpoint in the value of a record; None for anything else."""
+    """Parse the record that says how far dead letters were checked for hooks; else None."""
     try:
         members = json.loads(value)
         offsets = {int(index): int(end) for index, end in members["offsets"].items()}

@@ -40,7 +40,7 @@ from .relay import BATCH_ROWS, NO_EFFECT, batches, wait_for_cluster
 from .reports import Reports
 
 LOOK_AGAIN_S: Final = 0.25
-"""How long the other events wait for the lookup of a topic that was missing before."""
+"""How long a batch of events waits for the metadata of a topic that was missing before."""
 HOW_TO_ALLOW: Final = "grant the role with `minikafka acl add --user NAME --outbox --topic TOPIC`"
 
 T = TypeVar("T")
@@ -52,7 +52,7 @@ class EventRelay:
     def __init__(
         self, database: Database, cluster: Callable[[], QueueCluster], may_send: Callable[[], bool]
     ) -> None:
-        """This relay reaches the cluster only when there are events."""
+        """`cluster` is called only when there are events; they wait while `may_send` is False."""
         self.database = database
         self.report = Reports("events", database)
         self._cluster = cluster
@@ -67,7 +67,7 @@ class EventRelay:
         self._stop: threading.Event | None = None
 
     def sweep(self, stop: threading.Event | None = None) -> bool:
-        """Send a batch, and retry one refused event; return whether to continue at once.
+        """Send a batch of events, and retry one that was refused; return whether more may wait.
 
         Raises the errors of the database, and KafkaError. `stop` ends a wait, with TimeoutError.
         """

@@ -36,7 +36,7 @@ class HeldBack:
     """The keys and topics whose events wait after a refusal, and when to try each again."""
 
     def __init__(self) -> None:
-        """At first, nothing waits."""
+        """At first, no key and no topic has to wait."""
         self._retry_at_s: dict[Lanes, float] = {}
 
     @property

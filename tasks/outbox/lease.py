@@ -29,7 +29,7 @@ class Lease:
         self._seen_us, self._seen_s = 0, 0.0
 
     def take(self) -> bool:
-        """Take the lease if it has ended; return whether this relay has it now."""
+        """Take the right to send events if it has expired; return whether this relay has it."""
         self.name, held_us = self._store.lease()
         if held_us != self._seen_us:
             self._seen_us, self._seen_s = held_us, monotonic_s()
@@ -37,11 +37,11 @@ class Lease:
         return (held_us <= after_us(0) or is_abandoned) and self._move(held_us)
 
     def renew(self) -> bool:
-        """Extend the lease; return False if another relay has had it in between."""
+        """Extend this relay's right to send events; return False if it has lost that right."""
         return self.held_us != 0 and self._move(self.held_us)
 
     def release(self) -> None:
-        """Let another relay take over at once."""
+        """Give up the right to send events, so that another worker can take over at once."""
         held_us, self.held_us = self.held_us, 0
         if held_us:
             self._store.move_lease(held_us, 0)

@@ -56,7 +56,7 @@ NO_EFFECT: Final = "DELETE has no effect; check the table's triggers and policie
 
 T = TypeVar("T")
 Senders = Callable[[float | None], Sender]
-"""Returns the sender of a queue with this time limit in seconds, or with the queue's own."""
+"""Returns a queue's `Sender` with this time limit in seconds, or with None its own."""
 
 
 @dataclass(slots=True)
@@ -105,7 +105,7 @@ class Relay:
         self._purge_at_s = 0.0
 
     def hand_over(self, entries: Sequence[Entry]) -> None:
-        """After a transaction, send those of its rows that are committed.
+        """After a transaction has ended, send those of its outbox rows that were committed.
 
         This raises nothing: the caller's data is committed, and its jobs are safe in the table.
         """

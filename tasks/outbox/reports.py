@@ -22,7 +22,10 @@ class Reports:
         self._log_at_s: dict[tuple[str, type], float] = {}
 
     def __call__(self, result: str, cause: Exception | str, level: int = logging.WARNING) -> None:
-        """Log a problem, but each result with each type of cause only once in LOG_AGAIN_S."""
+        """Log a problem: `result` says what follows from it, and `cause` why it happened.
+
+        The same result with the same type of cause is logged only once in LOG_AGAIN_S.
+        """
         kind, now_s = (result, type(cause)), monotonic_s()
         if now_s < self._log_at_s.get(kind, 0.0):
             return

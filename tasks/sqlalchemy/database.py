@@ -60,7 +60,7 @@ class AlchemyDatabase(Database):
         creator = cast("Any", engine.pool)._creator
         self._has_creator = getattr(creator, "__module__", None) != sa.create_engine.__module__
         self.shares_connections = self._has_creator and isinstance(engine.pool, sa.NullPool)
-        """Whether the relay may get connections that the application has used before."""
+        """Whether the outbox's sender may get connections that the application has used."""
         self._may_have_one_connection = self._has_creator and not self.shares_connections
         self._needs_listeners = False
         self._engine = engine

@@ -27,7 +27,7 @@ from ..cluster import QueueCluster
 MAX_AGE_MS: Final = 24 * 3600 * 1000
 MAX_SPARE_RECORDS: Final = 10_000
 SPREAD_S: Final = 300.0
-"""Each worker first waits for a random part of this time, so usually only one does the work."""
+"""The longest random wait before a rewrite, so that usually only one worker does it."""
 REST_S: Final = 3600.0
 """The least time between two rewrites by one worker: one that cannot delete adds records."""
 

@@ -58,7 +58,7 @@ class Quarantine:
     """Stops all workers of a process from starting jobs, while one that may crash it runs alone."""
 
     def __init__(self) -> None:
-        """Start without workers."""
+        """At first, no worker is registered, and no job is isolated."""
         self.suspect: ShareWork | None = None
         """The job that may be crashing workers, and runs alone or waits to do so, if any."""
         self.is_watching = False

@@ -66,13 +66,13 @@ class ResendLog:
         """The original topics to which dead letters were resent, or were about to be."""
 
     def __contains__(self, place: Any) -> bool:
-        """Return whether the letter at this partition and offset was resent."""
+        """Return whether the dead letter at `place`, a (partition, offset), was resent."""
         partition, offset = place
         block, bit = divmod(offset, BLOCK_OFFSETS)
         return bool(self._blocks.get((partition, block), 0) >> bit & 1)
 
     def add(self, batch: Batch) -> None:
-        """Note that these letters were resent."""
+        """Note in memory that the dead letters of this batch were resent."""
         key = batch.partition, batch.block
         self._blocks[key] = self._blocks.get(key, 0) | batch.bits
 

@@ -13,7 +13,7 @@ from .resending import Clients, Run, in_batches, select
 
 
 class ResendResult(NamedTuple):
-    """The number of selected letters that a call has resent, and that were resent before."""
+    """How many of the selected dead letters a call has resent, and how many it found resent."""
 
     resent: int
     already_resent: int

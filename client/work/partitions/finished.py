@@ -68,7 +68,10 @@ class Finished(NamedTuple):
 
 
 def union(one: Finished | None, other: Finished | None) -> Finished | None:
-    """Return the records that either of two workers has finished, from the same offset on."""
+    """Merge two lists of finished records that start at the same offset of a partition.
+
+    A record is finished if either says so. If their topic ids differ, the first list is returned.
+    """
     if one is None or other is None or one.topic_id != other.topic_id:
         return one or other
     if one.spans[-1].last < other.spans[-1].last:
@@ -123,7 +126,7 @@ class ReadRecords:
             self._to_repeat.discard(record.offset)
 
     def forget_from(self, offset: int) -> None:
-        """Let this record and all later ones count as new."""
+        """Forget that the records from `offset` on were read, so that they count as new."""
         spans = [each for each in self._spans if each.first < offset]
         self._spans = [each._replace(last=min(each.last, offset - 1)) for each in spans]
         self._to_repeat = {each for each in self._to_repeat if each < offset}
@@ -141,7 +144,7 @@ class ReadRecords:
         return finished if finished.size else None
 
     def forget_below(self, offset: int) -> None:
-        """Free what concerns only records below a committed offset."""
+        """Drop the state of the records below `offset`, which is committed."""
         self._spans = [each for each in self._spans if each.last >= offset]
         self._to_repeat = {each for each in self._to_repeat if each >= offset}
 

@@ -215,7 +215,10 @@ class WorkLedger(InFlight[OffsetWork]):
         now_s: float,
         topic_id: bytes = NO_TOPIC_ID,
     ) -> None:
-        """Add records of one partition, in ascending order; skip those that are done or in work."""
+        """Queue fetched records of one partition, except those that are done or in progress.
+
+        `records` must be in ascending order.
+        """
         if not records:
             return
         self.open(name, records[0].offset)
@@ -335,7 +338,7 @@ class WorkLedger(InFlight[OffsetWork]):
         ]
 
     def limits(self, assigned: Collection[TopicPartition]) -> dict[TopicPartition, int]:
-        """Return how many records to take of each partition now.
+        """Return how many records of each assigned partition the worker can take now.
 
         Each partition has an equal share of `max_in_flight`, so that one with a slow key does not
         block the others; but a single busy one may occupy all slots. It gets no records before a

@@ -317,7 +317,7 @@ class PartitionSource:
         return self._ledger.keep(work, letters.forms_of(work, report_of(error)), True)
 
     def _take_back(self, names: Collection[TopicPartition]) -> None:
-        """Start no more records of these partitions; continue with the others."""
+        """Drop the waiting records of these partitions, to be read again; go on with the others."""
         self.dispatcher.empty_runner()
         self._hand_back(names)
         self.dispatcher.dispatch()

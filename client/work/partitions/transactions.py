@@ -329,5 +329,5 @@ def _is_below(output: Output, offsets: dict[TopicPartition, int]) -> bool:
 
 
 def _offsets_after(outputs: list[Output]) -> dict[TopicPartition, int]:
-    """Return the offsets that commit these outputs, which are in order, and no later ones."""
+    """Return the offsets to commit for the records that produced these ordered outputs."""
     return {each.work.partition.name: each.work.record.offset + 1 for each in outputs}

@@ -54,7 +54,7 @@ class GroupLimits(NamedTuple):
     """The limits of a share group that concern a worker."""
 
     last_delivery: int
-    """The delivery count at which to give up a record."""
+    """The delivery count at which a record becomes a dead letter without another call."""
     window: int
     """How many offsets the broker delivers, from the oldest unfinished record on."""
     brokers_topic: str
@@ -62,7 +62,7 @@ class GroupLimits(NamedTuple):
 
 
 def default_dead_letter_topic(group_id: str) -> str:
-    """Return a name that the broker accepts for its own dead letters too."""
+    """Return the default dead-letter topic of a group, with the prefix that brokers require."""
     return TOPIC_PREFIX + re.sub(r"[^a-zA-Z0-9._-]", "-", group_id)[:200]
 
 

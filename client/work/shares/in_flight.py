@@ -188,7 +188,7 @@ class SharesInFlight(InFlight[ShareWork]):
         self._unaccepted.clear()
 
     def confirmed(self) -> None:
-        """Note that the acceptance of a record has succeeded or failed."""
+        """Note that the broker has answered the acceptance of one record, or that it failed."""
         self._unconfirmed -= 1
 
     def owns(self, work: ShareWork) -> bool:

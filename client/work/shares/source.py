@@ -95,7 +95,7 @@ class ShareSource:
         self.feed.hand_over()
 
     async def start(self) -> None:
-        """Configure the group, and start the consumer, which fetches nothing before a turn."""
+        """Start the consumer and configure the share group; fetching begins only with `turn`."""
         await self._consumer.start()
         self.feed.prepared = self.feed.lifetime()
         await self._prepare()
