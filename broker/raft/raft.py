@@ -239,7 +239,10 @@ class Raft:
             return []
         if self._leader is not None:
             return self._become_unattached(now_ms)
-        self._fetch_at_ms = self._fetch_number = None
+        # Only the end of a write to the log starts the fetches again. During the write of a vote,
+        # none is sent anyway.
+        if self._writes.is_writing_log:
+            self._fetch_at_ms = self._fetch_number = None
         return []
 
     def propose(self, handle: Any, records: tuple[Any, ...]) -> list[Effect]:

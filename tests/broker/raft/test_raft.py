@@ -340,6 +340,40 @@ def test_a_keep_alive_does_not_acknowledge_the_records_that_are_being_written():
     assert world.applied(1) == ["a"]
 
 
+def test_a_keep_alive_does_not_take_a_restarted_node_for_the_leader():
+    world = World()
+    world.elect(1)
+    world.slow_disks = True
+    world.propose(1, "a")
+    world.finish_write(1)
+    world.settle()
+    world.crash(1)
+    world.boot(1)
+    world.run(5000)
+    assert not world.raft(2).has_leader(world.now_ms)
+
+
+def test_a_node_follows_again_after_its_disk_hung_during_a_vote():
+    world = World()
+    world.elect(1)
+    world.crash(1)
+    world.now_ms += 2000
+    world.tick(2)
+    while not any("pre-vote granted, epoch 1" in each for each in world.transcript):
+        world.slow_disks = all(each.is_answer or each.to == 1 for each in world.wire)
+        world.deliver()
+    world.slow_disks = False
+    world.perform(world.nodes[2], world.raft(2).write_hangs(world.now_ms))
+    world.isolate(2)
+    world.boot(1)
+    world.run(10_000)
+    world.finish_write(2)
+    world.heal()
+    world.run(10_000)
+    assert [world.raft(each).epoch for each in (1, 2, 3)] == [2, 2, 2]
+    assert world.states()[1] == "follower"
+
+
 def test_a_leader_without_a_majority_resigns_during_its_write():
     world = World()
     world.elect(1)
