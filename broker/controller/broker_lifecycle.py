@@ -204,7 +204,7 @@ class BrokerLifecycle:
     async def _execute_if_needed(self, command: Command) -> None:
         """Execute a command, but do not wait behind other commands if it would change nothing."""
         if command(self._controller.image).records:
-            await self._controller.submit(command)
+            await self._controller.submit_own(command)
 
     async def _take_log_ends(self, request: ReportLogEnds, connection: Any) -> Any:
         del connection
@@ -251,9 +251,8 @@ class BrokerLifecycle:
             skipped = self._controller.random.randrange(MAX_SKIPPED_IDS)
             return reserve_producer_ids(image, broker_id, skipped)
 
-        return await self._execute(
-            command, lambda first: ReservedProducerIds(first, PRODUCER_IDS_PER_BLOCK)
-        )
+        result = await self._controller.submit(command)
+        return _response(result, lambda first: ReservedProducerIds(first, PRODUCER_IDS_PER_BLOCK))
 
     async def _create_offsets_topic(self, request: CreateOffsetsTopic, connection: Any) -> Any:
         del request, connection
@@ -284,14 +283,11 @@ class BrokerLifecycle:
                 return create_internal_topic(image, config, name, random)
             return create_topic(image, config, NewTopic(name), random)
 
-        return await self._execute(command, lambda _: self._done())
+        return _response(await self._controller.submit(command), lambda _: self._done())
 
     async def _execute(self, command: Command | LongCommand, response: Callable[[Any], Any]) -> Any:
-        """Execute a command; return `response` of the result's value, or Refused after an error."""
-        result = await self._controller.submit(command)
-        if result.error_code:
-            return _refusal(result.error_code, result.message)
-        return response(result.value)
+        """Execute a command for a broker's background task, and return `_response`."""
+        return _response(await self._controller.submit_own(command), response)
 
     def _done(self) -> Done:
         return Done(self._controller.committed_offset)
@@ -392,6 +388,13 @@ class BrokerLifecycle:
         task = start_task(work, purpose)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+
+
+def _response(result: CommandResult, response: Callable[[Any], Any]) -> Any:
+    """Return `response` of the result's value, or Refused after an error."""
+    if result.error_code:
+        return _refusal(result.error_code, result.message)
+    return response(result.value)
 
 
 def _now_ms() -> int:

@@ -340,7 +340,7 @@ class Controller:
         return await self._enqueue(command)
 
     async def submit_own(self, command: Command | LongCommand) -> CommandResult:
-        """Like `submit`, for the node's background tasks, which clients must not crowd out."""
+        """Like `submit`, for the background tasks of nodes, which clients must not crowd out."""
         try:
             return await self._enqueue(command)
         except (StorageError, ControllerUnavailable):  # The node has reported it, or is stopping.

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 import minikafka.broker
+from minikafka.broker.controller import controller
 from minikafka.broker.coordinator.shard import Shard
 from minikafka.broker.node.parts import NodeError
 from minikafka.broker.raft.metadata_log import MetadataLog
@@ -114,6 +115,21 @@ def test_a_timer_that_fails_stops_its_node(monkeypatch):
         await nodes.until(lambda: not nodes.machine(2).is_on)
         assert isinstance(stopping.result().error, Bug)
         assert [each.is_on for each in nodes.machines] == [True, False, True]
+
+    ThreeNodes().run(test)
+
+
+def test_a_controller_with_a_full_queue_of_commands_still_changes_its_own_isr(monkeypatch):
+    async def test(nodes: ThreeNodes) -> None:
+        leader, follower = nodes.controller, nodes.others(nodes.controller)[0]
+        leader_id = leader.config.node_id
+        await nodes.fill([leader_id, follower.config.node_id], min_insync_replicas="1")
+        monkeypatch.setattr(controller, "MAX_QUEUED_COMMANDS", 0)
+        follower.hang_disk()
+        await nodes.producer.send("orders", b"next")
+        await nodes.until(lambda: not leader.is_on or nodes.replica(leader_id).isr == (leader_id,))
+        assert leader.is_on
+        follower.release_disk()
 
     ThreeNodes().run(test)
 
