@@ -9,13 +9,13 @@ from random import Random
 
 import pytest
 
-from minikafka import Producer
+from minikafka import NewTopic, Producer
 
 from ..broker.node.test_damage import read_keys
 from ..sim.crash import Way
 from .ledger import batches_from, stored
 from .test_late_replicas import cut_files
-from .test_tears import check_goes_on_at, crash, damage, run
+from .test_tears import check_goes_on_at, crash, damage, flipped, run
 
 MOVED = [
     {3: "zeros", 4: "zeros", 5: "offset", 6: "zeros"},
@@ -115,6 +115,22 @@ def test_a_log_with_a_raised_last_epoch_loses_the_election(has_checkpoint, damag
     run(test, flush=flush)
 
 
+def test_a_last_epoch_that_is_raised_to_the_one_without_a_leader_loses_the_election():
+    """After the crash, the partition waits for its election in leader epoch 2."""
+
+    async def test(nodes):
+        await nodes.fill([1, 2], segment_bytes="10000", min_insync_replicas="2")
+        path = nodes.replica(1).log.segments[-1].path("log")
+        crash(nodes, {}, {}, {})
+        *others, last = batches_from(stored(nodes.machine(1).disk))
+        nodes.machine(1).disk.overwrite(path, b"".join([*others, flipped(last, 15, 0x02)]))
+        await nodes.start(1, 2, 3)
+        await check_goes_on_at(nodes, 10)
+        assert cut_files(nodes.machine(2)) == []
+
+    run(test)
+
+
 def test_a_raised_last_epoch_does_not_let_a_replica_win_that_is_far_behind():
     async def test(nodes):
         await nodes.fill([1, 2], segment_bytes="10000", min_insync_replicas="1")
@@ -133,6 +149,17 @@ def test_a_raised_last_epoch_does_not_let_a_replica_win_that_is_far_behind():
     run(test)
 
 
+async def diverge_with_flipped_epoch(nodes):
+    """Leave node 1 down with a batch at offset 10 that has the epoch of the next leader's."""
+    for each in (2, 3):
+        nodes.loop.network.cut(nodes.machine(1).host, nodes.machine(each).host)
+    async with Producer(bootstrap_servers=nodes.bootstrap, acks=1, random=Random(1)) as one:
+        await one.send_and_wait("orders", b"other", key=b"10", timestamp_ms=nodes.now_ms)
+    nodes.kill_and_flip(1, 10, 15, 0x01)
+    await check_goes_on_at(nodes, 10, (2, 3))
+    nodes.loop.network.heal_all()
+
+
 @pytest.mark.parametrize("is_flipped", [True, False])
 def test_a_follower_compares_a_last_batch_that_alone_shows_its_epoch(is_flipped):
     """The bit gives an unacknowledged batch the epoch in which the next leader wrote its own."""
@@ -140,13 +167,7 @@ def test_a_follower_compares_a_last_batch_that_alone_shows_its_epoch(is_flipped)
     async def test(nodes):
         await nodes.fill([1, 2, 3], segment_bytes="10000", min_insync_replicas="2")
         if is_flipped:
-            for each in (2, 3):
-                nodes.loop.network.cut(nodes.machine(1).host, nodes.machine(each).host)
-            async with Producer(bootstrap_servers=nodes.bootstrap, acks=1, random=Random(1)) as one:
-                await one.send_and_wait("orders", b"other", key=b"10", timestamp_ms=nodes.now_ms)
-            nodes.kill_and_flip(1, 10, 15, 0x01)
-            nodes.loop.network.heal_all()
-            await check_goes_on_at(nodes, 10, (2, 3))
+            await diverge_with_flipped_epoch(nodes)
         else:
             await nodes.stop(1)
             await nodes.start(1)
@@ -155,5 +176,29 @@ def test_a_follower_compares_a_last_batch_that_alone_shows_its_epoch(is_flipped)
         await nodes.start(1)
         await check_goes_on_at(nodes, 11, (1, 2, 3))
         assert cut_files(nodes.machine(1)) == []
+
+    run(test)
+
+
+def test_a_follower_still_compares_its_last_batch_if_the_first_response_has_no_room_for_it():
+    async def test(nodes):
+        await nodes.admin.create_topics([NewTopic("busy", replica_assignments={0: [2, 3, 1]})])
+        await nodes.fill([1, 2, 3], segment_bytes="10000", min_insync_replicas="2")
+        await diverge_with_flipped_epoch(nodes)
+        await nodes.producer.send_and_wait("busy", b"value")
+        await nodes.start(1)
+        await check_goes_on_at(nodes, 11, (1, 2, 3))
+
+    run(test, replica_fetch_response_max_bytes=1)
+
+
+def test_a_replica_that_has_led_since_its_crash_has_no_batch_to_compare():
+    async def test(nodes):
+        await nodes.admin.create_topics([NewTopic("orders", replica_assignments={0: [1, 2]})])
+        await check_goes_on_at(nodes, 0)
+        crash(nodes, {}, {}, {})
+        await nodes.start(1, 2, 3)
+        await check_goes_on_at(nodes, 1)
+        assert [nodes.replica(each).elections.unverified_batch for each in (1, 2)] == [None, None]
 
     run(test)
