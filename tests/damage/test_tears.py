@@ -268,6 +268,19 @@ def test_a_tear_costs_no_partition_its_leader_while_a_node_stays_down(faults):
     run(test)
 
 
+def test_a_flipped_bit_in_the_last_batch_makes_the_partition_wait_for_the_other_replica():
+    async def test(nodes):
+        await nodes.fill([1, 2], min_insync_replicas="2")
+        crash(nodes, {9: "bit"}, {}, {})
+        await nodes.start(1, 3)
+        await nodes.checks(20)
+        assert not nodes.replica(1).is_leader
+        await nodes.start(2)
+        await check_goes_on_at(nodes, 10)
+
+    run(test)
+
+
 def test_a_late_replica_keeps_the_flushed_records_that_the_elected_one_has_lost():
     async def test(nodes):
         await nodes.fill([1, 2], min_insync_replicas="2")

@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from minikafka import NewTopic
 from minikafka.broker.log.files import StorageFailed
 
 from ...parts import parts_of
@@ -56,6 +57,20 @@ def test_a_deleted_active_segment_is_replaced_within_a_checkpoint_interval(node_
             for each in (machine, nodes.machine(3))
         ]
         assert b"".join(stored[0]) == b"".join(stored[1]) != b""
+
+    ThreeNodes().run(test)
+
+
+def test_a_topic_that_is_deleted_during_the_check_does_not_count_as_lost():
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.admin.create_topics([NewTopic("orders", 2, 3)])
+        parts = parts_of(nodes.machine(1).node)
+        await nodes.until(lambda: len(parts.replicas.partitions) == 2)
+        steps = parts.checkpointer._find_deleted_files()
+        next(steps)
+        await nodes.admin.delete_topics(["orders"])
+        await nodes.until(lambda: not parts.replicas.partitions)
+        assert list(steps) == [1]
 
     ThreeNodes().run(test)
 
