@@ -7,10 +7,11 @@ these rules see tasks/formats/instructions.
 """
 
 import math
-from collections.abc import Container
+from collections.abc import Container, Iterable
 from random import Random
 from typing import Final
 
+from ...client.administration.permissions import DENIED
 from ...client.delay.steps import CHANNEL, STEP_COUNT
 from ...client.network.network import Network
 from ...client.network.requests import EARLIEST, list_offsets
@@ -74,12 +75,18 @@ class ChannelRewrite:
         self, network: Network, ids: Container[str], delayed: list[TopicPartition]
     ) -> set[str]:
         """Return the `ids` whose jobs are still stored: waiting, delayed or as dead letters."""
-        places = [*delayed, *(await see_topic(network, self._topic)).epochs]
+        jobs = (await see_topic(network, self._topic)).epochs
+        found = await self._scan(ids, [*delayed, *jobs])
         try:
-            places += (await see_topic(network, TOPIC_PREFIX + self._topic)).epochs
+            letters = (await see_topic(network, TOPIC_PREFIX + self._topic)).epochs
+            return found | await self._scan(ids, letters)
         except KafkaError as error:
-            if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+            # Workers of earlier releases needed no permission to read the dead letters.
+            if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION and error.code not in DENIED:
                 raise
+            return found
+
+    async def _scan(self, ids: Container[str], places: Iterable[TopicPartition]) -> set[str]:
         async with Reader(**self._cluster.options) as reader:
             scan = Scan(reader, dict.fromkeys(places, 0), TIMEOUT_MS)
             return {

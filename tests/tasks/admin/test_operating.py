@@ -5,6 +5,7 @@ from random import Random
 
 import pytest
 
+from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.tasks import Pause, Queue, Reject, Retry, current_job
 from minikafka.tasks.admin import operating
 from minikafka.tasks.admin.letters import Resent
@@ -13,6 +14,7 @@ from minikafka.tasks.formats import instructions
 from minikafka.tasks.formats.names import TASK_PREFIX
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.service.metrics import page
+from minikafka.tasks.worker import channel_rewrite
 from minikafka.tasks.worker.channel_rewrite import ChannelRewrite
 
 from ...waiting import until
@@ -153,6 +155,23 @@ async def test_a_compaction_and_a_purge_keep_pause_and_cancellations(mail, admin
     state = await mail.state()
     assert (state.is_paused, state.oldest_jobs) == (True, ())
     assert await mail.jobs() == {"ann": "cancelled"}
+
+
+async def test_a_worker_that_may_not_see_the_dead_letters_still_rewrites(mail, admin, monkeypatch):
+    see_topic = channel_rewrite.see_topic
+
+    async def see_all_but_letters(network, name):
+        if name == mail.queue.names.dead_letter_topic:
+            raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, "denied")
+        return await see_topic(network, name)
+
+    monkeypatch.setattr(channel_rewrite, "see_topic", see_all_but_letters)
+    monkeypatch.setattr(instructions, "KEEP_CANCELLED_MS", 0)
+    ann = await mail.task.aenqueue("ann")
+    for job_id in (ann.id, "a-finished-job"):
+        await mail.queue.acancel(job_id)
+    await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+    assert set((await admin.instructions_of(mail.name)).cancelled) == {ann.id}
 
 
 async def test_a_pause_that_is_the_only_instruction_outlasts_a_rewrite(mail, admin):
