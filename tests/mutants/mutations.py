@@ -1872,8 +1872,8 @@ MUTATIONS = (
     _mutation(
         "operators: a cancellation expires before its dead letter",
         "tasks/worker/channel_rewrite.py",
-        "places += (await see_topic(network, TOPIC_PREFIX + self._topic)).epochs",
-        "pass",
+        "found | await self._scan(ids, letters)",
+        "found",
         "tests/tasks/admin/test_operating.py"
         "::test_a_cancelled_dead_job_is_never_resent_and_no_longer_counts",
     ),
