@@ -27,7 +27,10 @@ class Rounds:
     """Collects the concurrent `aenqueue` calls of an event loop, and sends their jobs together."""
 
     def __init__(self, store: Store, on_idle: Callable[[], object]) -> None:
-        """Create this in the callers' loop; `on_idle` is called when all calls have ended."""
+        """Prepare to pass the jobs of concurrent `aenqueue` calls to `store` in batches.
+
+        Create this in the callers' loop; `on_idle` is called when all calls have ended.
+        """
         self._loop = asyncio.get_running_loop()
         self._store = store
         self._on_idle = on_idle

@@ -108,7 +108,7 @@ class ReplicaRepairs:
         batches."""
 
     def repair(self, name: TopicPartition) -> None:
-        """Begin to repair a replica, unless that is under way."""
+        """Begin to repair a damaged log from the other replicas, unless that is under way."""
         self._start(name, partial(self._repair, name))
 
     def compare_start(self, partition: Partition) -> None:

@@ -41,7 +41,7 @@ class PartitionCounters:
 
     @property
     def is_used(self) -> bool:
-        """Whether anything was counted."""
+        """Whether any of this partition's counters is above zero."""
         return any(_values(self))
 
     def note_isr(self, before: int, after: int) -> None:
@@ -55,7 +55,7 @@ _values: Callable[[PartitionCounters], tuple[int, ...]] = attrgetter(*_NAMES)
 
 
 def add_up(counters: Sequence[PartitionCounters]) -> PartitionCounters:
-    """Return the sums over one or more partitions."""
+    """Return the sum of each counter over one or more partitions."""
     if len(counters) == 1:
         return counters[0]
     result = PartitionCounters()

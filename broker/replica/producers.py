@@ -100,7 +100,7 @@ class Producer(NamedTuple):
 
     @property
     def seen_ms(self) -> int:
-        """When its last batch or marker arrived."""
+        """When this producer's last batch or transaction marker arrived in the partition."""
         batch_ms = self.batches[-1].seen_ms if self.batches else 0
         return batch_ms if self.transaction is None else max(batch_ms, self.transaction.marked_ms)
 
@@ -373,7 +373,7 @@ class Producers:
         return dict(sorted(found.items()))
 
     def load(self, producers: Mapping[int, Producer]) -> None:
-        """Replace the table by a snapshot."""
+        """Replace the state of the partition's producers with that from a snapshot."""
         self._producers = dict(producers)
         first_offsets = sorted(map(_open_transaction, producers.values()))
         unstable = {each: OPEN for each in first_offsets if each != NO_TRANSACTION}

@@ -122,7 +122,7 @@ class Snapshots:
         """How often a producer snapshot was ignored because it was not valid."""
 
     def replay(self, opened: Log, high_watermark: int, max_offset: int = MAX_OFFSET) -> Replay:
-        """Begin a replay at the newest valid snapshot up to `max_offset`.
+        """Begin to rebuild the producer state, from the newest snapshot up to `max_offset`.
 
         If transaction indexes are missing, the snapshot must be older, because a transaction may
         begin before the segment with its marker.

@@ -43,7 +43,7 @@ class Verifier:
         return self._config_now()
 
     async def run(self) -> None:
-        """Verify regularly until the task is cancelled."""
+        """Scan the node's files for damage at regular intervals, until the task is cancelled."""
         is_first = True
         while True:
             began_s = self._loop.time()

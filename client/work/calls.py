@@ -136,7 +136,10 @@ class ThreadCall:
         loop: asyncio.AbstractEventLoop,
         timeout_s: float | None,
     ) -> None:
-        """Async handlers run in `loop`. `timeout_s` cancels them, but cannot stop blocking code."""
+        """Wrap a handler so that a thread can call it, even if it is async.
+
+        Async handlers run in `loop`. `timeout_s` cancels them, but cannot stop blocking code.
+        """
         self._handler = handler
         self._context = context
         self._loop = loop

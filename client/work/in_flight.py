@@ -38,7 +38,7 @@ class Work:
     )
 
     def __init__(self, record: ConsumerRecord, now_s: float) -> None:
-        """`now_s` is the time at which the record was admitted."""
+        """Wrap a fetched record with its processing state; the worker took it at `now_s`."""
         self.record = record
         self.admitted_s = now_s
         self.began_s = 0.0
@@ -83,7 +83,10 @@ class InFlight(ABC, Generic[W]):
     """
 
     def __init__(self, slots: int, max_in_flight: int) -> None:
-        """At most `slots` records run at once, and at most `max_in_flight` are unfinished."""
+        """Start to track the records that a worker has fetched and not yet completed.
+
+        At most `slots` records run at once, and at most `max_in_flight` are unfinished.
+        """
         self.slots = slots
         self.max_in_flight = max_in_flight
         self.running: set[W] = set()
@@ -112,7 +115,7 @@ class InFlight(ABC, Generic[W]):
 
     @property
     def room(self) -> int:
-        """Return how many more records may be admitted."""
+        """Return how many more records the worker may take before it reaches `max_in_flight`."""
         return self.max_in_flight - self.in_flight
 
     def take(self) -> W | None:

@@ -58,7 +58,10 @@ class Pauses(Generic[W]):
     """
 
     def __init__(self, records: InFlight[W], backoff: Backoff) -> None:
-        """`backoff` sets the delays between the calls that test whether an outage is over."""
+        """Start to track why a worker is paused; at first it is not.
+
+        `backoff` sets the delays between the calls that test whether an outage is over.
+        """
         self.is_paused = False
         self._records = records
         self._backoff = backoff

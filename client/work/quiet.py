@@ -11,7 +11,7 @@ class Quiet:
     """Whether a loop has had nothing to do for QUIET_AFTER_S."""
 
     def __init__(self) -> None:
-        """Begin as not idle; the idle time counts from the first call of `note`."""
+        """Start to track whether a loop is idle; the time counts from the first `note`."""
         self.is_quiet = False
         self._since_s: float | None = None
 

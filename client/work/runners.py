@@ -237,7 +237,10 @@ class TaskRunner:
         finished: Finished,
         starts: Starts | None = None,
     ) -> None:
-        """Call this in the running event loop. `timeout_s` cannot stop a handler that blocks."""
+        """Prepare to run a handler in up to `count` asyncio tasks.
+
+        Call this in the running event loop. `timeout_s` cannot stop a handler that blocks.
+        """
         self._handler = handler
         self._timeout_s = timeout_s
         self._finished = finished

@@ -14,7 +14,7 @@ class StallLog:
     """Warns that a partition is stalled by retries or a long job, at most once in LOG_EVERY_S."""
 
     def __init__(self) -> None:
-        """Let the first warning be logged at once."""
+        """Create a rate-limited log of stalled partitions; the first warning is not delayed."""
         self._quiet_until_s = 0.0
 
     def note(self, name: TopicPartition, count: int, limit: str, now_s: float) -> None:

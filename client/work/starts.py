@@ -34,9 +34,10 @@ class Starts:
     """Makes a task or thread wait, just before it calls the handler, until that is allowed."""
 
     def __init__(self, may_call: Rule, answer_lasts_s: float) -> None:
-        """`may_call` returns True to start a call, False to wait, and raises NotStarted to refuse.
+        """Create the check that a task or thread must pass just before it calls the handler.
 
-        It is called in any thread. Its answer is valid for `answer_lasts_s`.
+        `may_call` returns True to start a call, False to wait, and raises NotStarted to refuse. It
+        is called in any thread. Its answer is valid for `answer_lasts_s`.
         """
         self.may_call = may_call
         self._answer_lasts_s = answer_lasts_s

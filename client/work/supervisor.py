@@ -46,12 +46,12 @@ class Supervisor:
     """
 
     def __init__(self, count: Callable[[], None]) -> None:
-        """`count` is called for each failure."""
+        """Track the failures of a worker's background work; `count` is called for each."""
         self._count = count
         self._failures: dict[SideTask, _Failure] = {}
 
     async def run(self, task: SideTask, attempt: Awaitable[object]) -> bool:
-        """Make one attempt; return whether it has succeeded, and report the error if not."""
+        """Try background work once; return whether it succeeded, and report the error if not."""
         try:
             await attempt
         except Exception as error:  # noqa: BLE001 - no error of a side task may stop the worker
@@ -62,7 +62,7 @@ class Supervisor:
         return True
 
     def failed(self, task: SideTask, error: Exception) -> None:
-        """Count a failed attempt, put off the next one, and log the error unless it is a repeat."""
+        """Count a failure of background work, back off, and log the error unless it repeats."""
         self._count()
         now_s, last = _now_s(), self._failures.get(task)
         if last is None or now_s > last.retry_at_s + 2 * MAX_BACKOFF_S:
@@ -86,7 +86,7 @@ class Supervisor:
         log.error("%s: %s; %s", what, error if isinstance(error, str) else describe(error), result)
 
     def backoff_s(self, task: SideTask) -> float:
-        """Return the time until the next attempt; 0 if it is due."""
+        """Return the seconds until failed background work may be tried again; 0 if it is due."""
         last = self._failures.get(task)
         return 0.0 if last is None else max(last.retry_at_s - _now_s(), 0.0)
 

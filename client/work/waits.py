@@ -14,7 +14,7 @@ class Waits:
     """Limits the time of `async with` blocks."""
 
     def __init__(self) -> None:
-        """Until `cut_short` is called, each block is limited only by its own deadline."""
+        """Create a set of timed waits, which `cut_short` can shorten when the worker stops."""
         self._longest_s = math.inf
         self._limits: set[asyncio.Timeout] = set()
 

@@ -57,7 +57,10 @@ class NewOffsets:
     """Maps the offsets of one partition at the source to the offsets of their copies."""
 
     def __init__(self, start: int) -> None:
-        """`start` is the end of the partition at the destination, before the copy."""
+        """Start an empty map from a partition's offsets to those of its copied records.
+
+        `start` is the end of the partition at the destination, before the copy.
+        """
         self.start = start
         # For each run of records without a gap: the offset after it, on both sides.
         self._old_ends, self._new_ends = array("q", [-1]), array("q", [start])
@@ -91,7 +94,10 @@ class QueueDestination(StoredQueue):
     """The queue at the destination, which `copy` replaces with that of `source`."""
 
     def __init__(self, source: StoredQueue, **options: Any) -> None:
-        """`source` is started, and the options are those of a `QueueAdmin`."""
+        """Create the admin client that copies the queue `source` to another cluster.
+
+        `source` is started, and the options are those of a `QueueAdmin`.
+        """
         super().__init__(source.owned.jobs, **options)
         self.source = source
         self._copier = Copier(self._new_producer)
@@ -99,7 +105,7 @@ class QueueDestination(StoredQueue):
         self._new_topics: list[SideTopic] = []
 
     async def check(self) -> None:
-        """Load both sides, and write nothing; raises ValueError or KafkaError for an obstacle."""
+        """Check that the queue can be copied, without writing; raises ValueError or KafkaError."""
         source = self.source
         await source.load()
         if self.owned.jobs not in source.topics:
@@ -331,7 +337,7 @@ class QueueDestination(StoredQueue):
         return self._new[TopicPartition(topic, partition)].translate(offset)
 
     def _with_jobs(self, side: StoredQueue) -> list[TopicPartition]:
-        """Return the partitions with jobs of any state: waiting, delayed, dead or finished."""
+        """Return the partitions with jobs in any state: waiting, delayed, dead or completed."""
         return [*side.job_offsets, *(e for e in side.offsets if e.topic == self.owned.receipts)]
 
     @property

@@ -41,7 +41,10 @@ class StoredQueue(QueueAdmin):
     """
 
     def __init__(self, topic: str, **options: Any) -> None:
-        """`topic` is that of the jobs, and the options are those of a `QueueAdmin`."""
+        """Create an admin client that reads or deletes the stored data of one queue.
+
+        `topic` is that of the jobs, and the options are those of a `QueueAdmin`.
+        """
         super().__init__(**options)
         self.name = queue_name(topic)
         self.owned = owned_by(topic)
@@ -62,7 +65,7 @@ class StoredQueue(QueueAdmin):
 
     @property
     def worker_count(self) -> int:
-        """The members of its group; a killed worker is one until its session times out."""
+        """The number of the queue's workers; a killed one counts until its session ends."""
         return 0 if self.group is None else self.group.member_count
 
     @property
@@ -72,12 +75,12 @@ class StoredQueue(QueueAdmin):
 
     @property
     def job_offsets(self) -> dict[TopicPartition, range]:
-        """The `offsets` of the waiting, delayed and dead jobs."""
+        """For each partition, the offsets of the queue's waiting, delayed and dead jobs."""
         names = self.owned.jobs, self.owned.delayed, self.owned.letters
         return {name: each for name, each in self.offsets.items() if name.topic in names}
 
     async def look(self) -> None:
-        """Update `topics` and `group`; raises KafkaError if this user may not describe a topic."""
+        """Look up the queue's `topics` and `group`; raises KafkaError if a topic is denied."""
         found = await look_up(self._require_running(), self.owned, self._timeout_ms)
         codes = {name: found[name].error_code for name in self.owned}
         self._refuse(("describe", name) for name, code in codes.items() if code in DENIED)
@@ -92,7 +95,11 @@ class StoredQueue(QueueAdmin):
         self._refuse((operation, name) for name, operation in denied)
 
     async def load(self) -> None:
-        """Read the queue's topics, unfinished offsets, instructions and logs; raises KafkaError."""
+        """Read the queue's state from the cluster; raises KafkaError.
+
+        That is its topics, the offsets of the jobs still to run, its pause and cancellations, and
+        its logs.
+        """
         await self.look()
         await self.require(dict.fromkeys(self.topics, ("read",)))
         owned = self.owned

@@ -38,7 +38,7 @@ class Backlog:
     """Counts the rows that wait in an outbox table; any thread may read the last count."""
 
     def __init__(self, database: Database) -> None:
-        """Nothing connects before `count`."""
+        """Create a counter of an outbox's unsent rows; nothing connects before `count`."""
         self._database = database
         self._report = Reports("rows", database)
         self._counted_s = monotonic_s()
@@ -47,11 +47,11 @@ class Backlog:
 
     @property
     def age_s(self) -> float:
-        """The time since the last count that has succeeded."""
+        """The seconds since the outbox's unsent rows were last counted successfully."""
         return monotonic_s() - self._counted_s
 
     def keep_counting(self, stop: threading.Event) -> None:
-        """Count in this thread until `stop` is set."""
+        """Count the outbox's unsent rows periodically in this thread, until `stop` is set."""
         with self._database.with_time_limit():
             while not stop.is_set():
                 try:
@@ -64,7 +64,10 @@ class Backlog:
             self._database.close()
 
     def count(self) -> None:
-        """Update `waiting`, and warn of old rows; raises the errors of the database."""
+        """Count the outbox's unsent rows into `waiting`, and warn of old ones.
+
+        Raises the errors of the database.
+        """
         found = self._database.run(self._read)
         self._database.release()
         self.waiting = dict.fromkeys(self.waiting, Waiting()) | found

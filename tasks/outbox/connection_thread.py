@@ -32,7 +32,10 @@ class ConnectionThread(threading.Thread):
     """
 
     def __init__(self, close: Callable[[], None], follows_timeout: bool = False) -> None:
-        """The thread calls `close` when it ends; `follows_timeout` if it replaces one that hung."""
+        """Create a thread for database calls, so that their caller can time out.
+
+        The thread calls `close` when it ends; `follows_timeout` if it replaces one that hung.
+        """
         super().__init__(name="minikafka connection", daemon=True)
         self.follows_timeout = follows_timeout
         self.is_abandoned = False
@@ -68,7 +71,7 @@ class ConnectionThread(threading.Thread):
         self._calls.put(None)
 
     def run(self) -> None:
-        """Make the calls in this thread."""
+        """Make the queued database calls, one after the other, in this thread."""
         for function, result in iter(self._calls.get, None):
             try:
                 result.set_result(self._caller_context.run(function))

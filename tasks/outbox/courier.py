@@ -29,7 +29,7 @@ class Courier:
     """
 
     def __init__(self, relay: Relay) -> None:
-        """Nothing runs before `start`."""
+        """Prepare to send newly committed outbox rows in a thread, which `start` starts."""
         self._relay = relay
         self._inboxes: dict[int, SimpleQueue[Entry | None]] = {}
         """The rows to send, by process id, since a fork copies no thread. None ends the thread."""

@@ -52,7 +52,10 @@ class EventRelay:
     def __init__(
         self, database: Database, cluster: Callable[[], QueueCluster], may_send: Callable[[], bool]
     ) -> None:
-        """`cluster` is called only when there are events; they wait while `may_send` is False."""
+        """Prepare to send the events in an outbox table to Kafka.
+
+        `cluster` is called only when there are events; they wait while `may_send` is False.
+        """
         self.database = database
         self.report = Reports("events", database)
         self._cluster = cluster
@@ -110,10 +113,10 @@ class EventRelay:
         return True
 
     def _lead(self) -> EventSender | None:
-        """Take or renew the lease and return a started producer; None if another relay has it.
+        """Take or renew the sole right to send events (the lease); return a started producer.
 
-        The lease is renewed after the producer's start, so a relay that has fenced its successor
-        sends nothing.
+        Returns None if another relay has the lease. The lease is renewed after the producer's
+        start, so a relay that has fenced its successor sends nothing.
         """
         if not self._lease.renew():
             self._disconnect()

@@ -34,7 +34,7 @@ class EventStore:
     """Reads and deletes the events in an outbox table; raises the errors of the database."""
 
     def __init__(self, database: Database) -> None:
-        """Nothing connects before the first call."""
+        """Prepare the SQL for an outbox's event rows; nothing connects before the first call."""
         self._database = database
         self._is_event = database.is_ours("queue")
         self._lease_key = -1 - crc32((database.backend or "").encode())

@@ -13,7 +13,7 @@ MAX_KEYS: Final = 1000
 
 
 class Lanes(NamedTuple):
-    """Selects the events of one key or one topic: those with `lane >> shift == value`.
+    """A filter for the outbox events of one key or one topic: `lane >> shift == value`.
 
     An event's lane has a hash of its topic in the upper bits, and one of its key in the lower bits.
     """
@@ -36,12 +36,12 @@ class HeldBack:
     """The keys and topics whose events wait after a refusal, and when to try each again."""
 
     def __init__(self) -> None:
-        """At first, no key and no topic has to wait."""
+        """Start an empty list of the keys and topics whose refused events wait for a retry."""
         self._retry_at_s: dict[Lanes, float] = {}
 
     @property
     def all(self) -> list[Lanes]:
-        """The keys and topics that wait."""
+        """The keys and topics whose outbox events wait for a retry, as Kafka refused one."""
         return list(self._retry_at_s)
 
     def add(self, lane: int, is_whole_topic: bool, now_s: float) -> None:
@@ -55,7 +55,10 @@ class HeldBack:
         self._retry_at_s[lanes] = now_s + RETRY_S
 
     def take_due(self, now_s: float) -> Lanes | None:
-        """Remove and return the key or topic that has waited longest, if its time has come."""
+        """Remove and return the key or topic whose refused events are next due for a retry.
+
+        Returns None if none is due yet.
+        """
         first = next(iter(self._retry_at_s), None)
         if first is None or self._retry_at_s[first] > now_s:
             return None

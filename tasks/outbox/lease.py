@@ -20,7 +20,7 @@ class Lease:
     """
 
     def __init__(self, store: EventStore) -> None:
-        """At first, this relay does not have the lease."""
+        """Track the sole right to send an outbox's events; at first, this relay lacks it."""
         self._store = store
         self.name = ""
         """The random name of the outbox."""

@@ -93,7 +93,10 @@ class Relay:
         senders: Senders,
         may_send: Callable[[], bool] = lambda: True,
     ) -> None:
-        """Nothing connects before the first call. The rows wait while `may_send` returns False."""
+        """Prepare to send one queue's jobs from the outbox table to the cluster.
+
+        Nothing connects before the first call. The rows wait while `may_send` returns False.
+        """
         self.database = database
         self.store = Store(database, queue)
         self.report = Reports(f"queue {queue!r}", database)

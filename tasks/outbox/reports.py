@@ -16,7 +16,7 @@ class Reports:
     """Logs the outbox's problems with one subject, such as a queue, at a limited rate."""
 
     def __init__(self, subject: str, database: Database) -> None:
-        """`subject` starts each line."""
+        """Create a rate-limited log of an outbox's problems; `subject` starts each line."""
         self._subject = subject
         self._database = database
         self._log_at_s: dict[tuple[str, type], float] = {}

@@ -31,7 +31,10 @@ class OutboxService(Generic[D]):
         cluster: Callable[[], QueueCluster],
         may_send: Callable[[], bool] = lambda: True,
     ) -> None:
-        """`cluster` finds the cluster of the events. They wait while `may_send` returns False."""
+        """Prepare to send the events of an outbox, and to count its unsent rows.
+
+        `cluster` finds the cluster of the events. They wait while `may_send` returns False.
+        """
         self.database = database
         self.backlog = Backlog(database)
         self._cluster = cluster

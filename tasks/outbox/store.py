@@ -20,7 +20,7 @@ class Store:
     """
 
     def __init__(self, database: Database, queue: str) -> None:
-        """Nothing connects before the first call."""
+        """Prepare the SQL for a queue's outbox rows; nothing connects before the first call."""
         self._database = database
         self._queue = queue
         self._is_ours = database.is_ours("queue")
@@ -30,7 +30,7 @@ class Store:
         return self._entries("held_until_us <= :us", now_us, limit)
 
     def held(self, held_us: int, limit: int) -> list[Entry]:
-        """Return up to `limit` rows whose `held_until_us` is exactly `held_us`."""
+        """Return up to `limit` outbox rows whose reservation ends exactly at `held_us`."""
         return self._entries("held_until_us = :us", held_us, limit)
 
     def hold(self, keys: Sequence[int], now_us: int, until_us: int) -> dict[int, bytes]:

@@ -51,7 +51,7 @@ class AlchemyDatabase(Database):
     how_to_create = "create it with `metadata.create_all` or a migration of Alembic"
 
     def __init__(self, engine: sa.Engine, table: sa.Table) -> None:
-        """Nothing connects before the first transaction."""
+        """Prepare to run SQL on an outbox table; nothing connects before the first use."""
         self.table, self.schema = table.name, schema_in(engine, table)
         parts = PurePath(engine.url.database or "").name, self.schema, self.table
         server = ":".join(str(each) for each in (engine.url.host, engine.url.port) if each)

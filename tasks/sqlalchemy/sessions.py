@@ -27,7 +27,7 @@ class Sessions:
     """Checks the sessions and connections that are passed to one outbox."""
 
     def __init__(self, engine: sa.Engine, table: sa.Table, database: AlchemyDatabase) -> None:
-        """The arguments are those of the outbox."""
+        """Prepare to check that callers' sessions use the database of this outbox table."""
         self._engine, self._table, self._database = engine, table, database
         self._insert = table.insert()
         self._same_database = WeakSet[sa.Pool]()

@@ -50,7 +50,10 @@ class JobsInFlight(SharesInFlight):
     """The unfinished jobs of a queue's worker: how many to prefetch, and which to give back."""
 
     def __init__(self, slots: int, max_in_flight: int, accept: Callable[[ShareWork], None]) -> None:
-        """The arguments are those of `SharesInFlight`."""
+        """Start to track the jobs that a queue's worker has fetched and not yet completed.
+
+        The arguments are those of `SharesInFlight`.
+        """
         super().__init__(slots, max_in_flight, accept)
         self._recent: deque[tuple[float, int]] = deque(maxlen=MAX_AHEAD)
         """Start time and size in bytes of the latest jobs that finished in their first delivery."""

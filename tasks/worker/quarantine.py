@@ -58,7 +58,7 @@ class Quarantine:
     """Stops all workers of a process from starting jobs, while one that may crash it runs alone."""
 
     def __init__(self) -> None:
-        """At first, no worker is registered, and no job is isolated."""
+        """Prepare to run jobs alone that may crash the process; no worker is registered yet."""
         self.suspect: ShareWork | None = None
         """The job that may be crashing workers, and runs alone or waits to do so, if any."""
         self.is_watching = False
@@ -69,7 +69,10 @@ class Quarantine:
         self._timer: asyncio.TimerHandle | None = None
 
     def add(self, dispatcher: Dispatcher[Any], member: Member | None) -> None:
-        """Register a worker; `member` is None in a consumer group, which only has to wait."""
+        """Register a worker, so that it waits while a job that may crash the process runs.
+
+        `member` is None in a consumer group, which only has to wait.
+        """
         self._workers[dispatcher] = member
         dispatcher.is_held = self.suspect is not None
 

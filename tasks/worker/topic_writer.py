@@ -14,7 +14,7 @@ class TopicWriter:
     """A producer that connects at its first write."""
 
     def __init__(self, cluster: QueueCluster, timeout_s: float) -> None:
-        """`timeout_s` limits each write."""
+        """Prepare a producer that connects at its first write; `timeout_s` limits each write."""
         self._cluster = cluster
         self._timeout_ms = round(timeout_s * 1000)
         self._copier = Copier(self._new_producer)

@@ -46,7 +46,10 @@ class Upkeep(AdminClient):
     """An admin client that sets up a queue's topics and group, and deletes its finished jobs."""
 
     def __init__(self, queue: Queue, supervisor: Supervisor) -> None:
-        """`supervisor` reports the failures of `delete_finished`."""
+        """Create the admin client that sets up a queue and deletes its completed jobs.
+
+        `supervisor` reports the failures of `delete_finished`.
+        """
         super().__init__(**queue.cluster.options)
         self._queue = queue
         self._supervisor = supervisor
@@ -72,7 +75,7 @@ class Upkeep(AdminClient):
             await self._configure_share_group()
 
     async def keep_deleting(self, statistics: WorkStatistics) -> None:
-        """Call `delete_finished` every DELETE_EVERY_S; `statistics` are those of the worker."""
+        """Delete the queue's completed jobs every DELETE_EVERY_S; `statistics` are the worker's."""
         activity = None
         for number in itertools.count(1):
             await asyncio.sleep(DELETE_EVERY_S)
@@ -83,7 +86,7 @@ class Upkeep(AdminClient):
                 await self.delete_finished()
 
     async def delete_finished(self) -> None:
-        """Delete the finished jobs; a failure is only reported."""
+        """Delete the records of jobs that the group is done with; a failure is only reported."""
         self._was_empty = False
         await self._report(self._delete_finished())
 

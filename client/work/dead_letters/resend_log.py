@@ -33,7 +33,7 @@ class Batch(NamedTuple):
     bits: int = 0
 
     def with_only(self, offsets: Iterable[int]) -> "Batch":
-        """Return the batch of these offsets, which are in the same block."""
+        """Return a set of just the dead letters at these offsets, which are in this block."""
         return self._replace(bits=sum(1 << each % BLOCK_OFFSETS for each in set(offsets)))
 
     @property

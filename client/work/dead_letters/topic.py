@@ -32,10 +32,11 @@ class DeadLetterTopic:
         request_timeout_ms: int = 30_000,
         **security: Unpack[SecurityOptions],
     ) -> None:
-        """`topic` has the letters of a worker or a share group. Raises ValueError or TypeError.
+        """Create a client that lists and resends the dead letters in a topic.
 
-        The options are `bootstrap_servers`, `client_id`, `request_timeout_ms`, and those for TLS
-        and SASL. `minikafka.sync` has this class too.
+        `topic` has the letters of a worker or a share group. Raises ValueError or TypeError. The
+        options are `bootstrap_servers`, `client_id`, `request_timeout_ms`, and those for TLS and
+        SASL. `minikafka.sync` has this class too.
         """
         parse_servers(bootstrap_servers)
         self._topic = topic

@@ -53,7 +53,10 @@ class WorkCommits:
     def __init__(
         self, consumer: Consumer, ledger: WorkLedger, on_refused: Callable[[BaseException], None]
     ) -> None:
-        """`on_refused` is called with an error that is neither retriable nor due to a rebalance."""
+        """Prepare to commit the offsets of the records that a worker has processed.
+
+        `on_refused` is called with an error that is neither retriable nor due to a rebalance.
+        """
         self._consumer = consumer
         self._ledger = ledger
         self._on_refused = on_refused

@@ -46,7 +46,7 @@ class Span(NamedTuple):
 
 
 class Finished(NamedTuple):
-    """Which records of a partition are finished beyond its committed offset.
+    """Which records of a partition were already processed beyond its committed offset.
 
     These are the offsets in `spans`, except those in `unfinished`.
     """
@@ -59,7 +59,7 @@ class Finished(NamedTuple):
 
     @property
     def size(self) -> int:
-        """Return the number of finished offsets, including those without a record."""
+        """Return how many offsets beyond the commit are processed, or have no record."""
         return sum(each.last - each.first + 1 for each in self.spans) - len(self.unfinished)
 
     def epoch_at(self, offset: int) -> int | None:
@@ -68,7 +68,7 @@ class Finished(NamedTuple):
 
 
 def union(one: Finished | None, other: Finished | None) -> Finished | None:
-    """Merge two lists of finished records that start at the same offset of a partition.
+    """Merge two lists of the records processed beyond the same committed offset.
 
     A record is finished if either says so. If their topic ids differ, the first list is returned.
     """
@@ -87,7 +87,10 @@ class ReadRecords:
     __slots__ = ("_newest_ms", "_spans", "_to_repeat", "topic_id")
 
     def __init__(self, finished: Finished | None = None) -> None:
-        """Start with the finished records that an earlier worker's commit lists, if any."""
+        """Start to track which records of a partition were read and processed.
+
+        Start with the finished records that an earlier worker's commit lists, if any.
+        """
         self.topic_id, self._newest_ms, spans, unfinished = finished or (NO_TOPIC_ID, -1, (), ())
         self._spans: list[Span] = list(spans)
         self._to_repeat: set[int] = set(unfinished)

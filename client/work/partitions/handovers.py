@@ -26,13 +26,13 @@ class _Wait:
 
 
 class Handovers:
-    """The partitions that one worker has to hand over."""
+    """The partitions that a worker must give up in a rebalance, once their handlers end."""
 
     def __init__(self, ledger: WorkLedger, timeout_s: float, *, together: bool = False) -> None:
-        """`timeout_s` limits each wait for handlers.
+        """Prepare to wind down the partitions that a rebalance takes from this worker.
 
-        With `together`, as for KIP-848, all leaving partitions are served until the last one can
-        stop.
+        `timeout_s` limits each wait for handlers. With `together`, as for KIP-848, all leaving
+        partitions are served until the last one can stop.
         """
         self.closed: set[TopicPartition] = set()
         """The partitions being handed over in which the worker must start no more records."""

@@ -48,7 +48,7 @@ With `exactly_once`, results wait in memory for a commit, which may be slow or f
 
 
 class PartitionWork:
-    """The unfinished records of one partition."""
+    """The records of one partition that a worker has fetched and not yet completed."""
 
     __slots__ = (
         "committed",
@@ -62,7 +62,7 @@ class PartitionWork:
     )
 
     def __init__(self, name: TopicPartition, offset: int, finished: Finished | None = None) -> None:
-        """Start without records; the first one will be that at `offset`."""
+        """Start to track a worker's progress in a partition, from the record at `offset`."""
         self.name = name
         self.next_offset = offset
         """The next record to admit. Every record below is done or in `unfinished`."""
@@ -83,7 +83,7 @@ class PartitionWork:
 
     @property
     def finished(self) -> Finished | None:
-        """Return the records beyond `committable` that are done; None if there are none."""
+        """Return the records processed out of order, beyond the offset to commit; or None."""
         return self.read.finished(self.committable, self.unfinished)
 
     @property
@@ -93,7 +93,10 @@ class PartitionWork:
 
     @property
     def stored_offset(self) -> int:
-        """Return where the next owner starts, unless another worker commits."""
+        """Return the offset at which the partition's next owner would start to read.
+
+        That holds unless another worker commits.
+        """
         return self.start if self.committed is None else self.committed
 
     @property
@@ -115,14 +118,17 @@ class PartitionWork:
 
 
 class OffsetWork(Work):
-    """An admitted record of a partition."""
+    """A record that a worker in a consumer group has taken for processing."""
 
     __slots__ = ("lane", "partition", "topic_id")
 
     def __init__(
         self, record: ConsumerRecord, partition: PartitionWork, lane: Any, now_s: float
     ) -> None:
-        """`now_s` is the time at which the record was admitted."""
+        """Wrap a fetched record with its processing state; the worker took it at `now_s`.
+
+        Records with the same `lane` run in order.
+        """
         super().__init__(record, now_s)
         self.partition = partition
         self.topic_id = partition.read.topic_id
@@ -155,9 +161,10 @@ class WorkLedger(InFlight[OffsetWork]):
         is_ordered: bool = True,
         skips_finished: bool = True,
     ) -> None:
-        """`slots` limits the running records, and `max_in_flight` the unfinished ones.
+        """Start to track which fetched records may run next, and which offsets to commit.
 
-        With `is_ordered`, records with the same key run in order; with `by_partition`, all of a
+        `slots` limits the running records, and `max_in_flight` the unfinished ones. With
+        `is_ordered`, records with the same key run in order; with `by_partition`, all of a
         partition do. With `skips_finished`, a finished record is not handled again when it is read
         again.
         """

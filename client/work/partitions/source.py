@@ -64,7 +64,10 @@ class PartitionSource:
     """The records of the partitions that a `Consumer` is assigned."""
 
     def __init__(self, consumer: Consumer, settings: WorkSettings, retries: RetryPolicy) -> None:
-        """Take over the commits of a consumer that is not started; raises ValueError."""
+        """Prepare to feed a worker from the partitions of a consumer.
+
+        Take over the commits of a consumer that is not started; raises ValueError.
+        """
         if settings.isolation_level not in (None, consumer.isolation_level):
             raise ValueError(f'give isolation_level="{settings.isolation_level}" to the Consumer')
         concurrency, is_ordered = settings.concurrency, settings.order_by_key is not False

@@ -91,10 +91,11 @@ class WorkTransactions(WorkCommits):
         random: Random,
         letters: LetterWriter | None,
     ) -> None:
-        """Write with `producer`, which has a transactional id; with None, create one.
+        """Prepare to commit a worker's offsets and its handlers' output in transactions.
 
-        `on_unwritable` gets an output and its error. It returns the output to write instead, or
-        None to end the commit there.
+        Write with `producer`, which has a transactional id; with None, create one. `on_unwritable`
+        gets an output and its error. It returns the output to write instead, or None to end the
+        commit there.
         """
         super().__init__(consumer, ledger, on_refused)
         self._feed = feed

@@ -47,7 +47,10 @@ class Backlog:
     """Counts the records that retention deleted before the share group delivered them."""
 
     def __init__(self) -> None:
-        """The first call of `check` compares with the group's progress at that time."""
+        """Prepare to count the records that retention deletes before they are delivered.
+
+        The first call of `check` compares with the group's progress at that time.
+        """
         self._taken: defaultdict[tuple[str, int], set[int]] = defaultdict(set)
         """The offsets delivered to this worker since the last check, by topic and partition."""
         self._offsets: dict[TopicPartition, int] = {}

@@ -40,7 +40,7 @@ class ShareWork(Work):
     __slots__ = ("delivery", "earlier_deliveries", "locked_s", "place", "problem")
 
     def __init__(self, record: ShareRecord, now_s: float, earlier_deliveries: int = 0) -> None:
-        """`now_s` is the time at which the record was admitted."""
+        """Wrap a share group's record with its processing state; it was taken at `now_s`."""
         super().__init__(record, now_s)
         self.place = record.topic_id, *record[:4], record.leader_epoch
         """Identifies the record across deliveries; another record at its offset differs."""
@@ -67,7 +67,10 @@ class SharesInFlight(InFlight[ShareWork]):
     """The unfinished records of a worker in a share group, with their locks and delivery counts."""
 
     def __init__(self, slots: int, max_in_flight: int, accept: Callable[[ShareWork], None]) -> None:
-        """`accept` is called for each record that is done; call `confirmed` with its result."""
+        """Start to track the records that a share group has locked for this worker.
+
+        `accept` is called for each record that is done; call `confirmed` with its result.
+        """
         super().__init__(slots, max_in_flight)
         self.last_delivery = 2
         """The delivery count at which a record becomes a dead letter without another call."""
@@ -90,7 +93,7 @@ class SharesInFlight(InFlight[ShareWork]):
         return max(self.last_delivery - SUSPECT_DELIVERIES, 2)
 
     def wanted(self, *, is_outage: bool = False) -> int:
-        """Return how many records to take now."""
+        """Return how many records the worker should fetch from its share group now."""
         room = self.room - self._unconfirmed
         if self._suspects or room <= 0:
             return 0

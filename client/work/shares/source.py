@@ -58,7 +58,7 @@ class ShareSource:
     def __init__(
         self, consumer: ShareConsumer, settings: WorkSettings, retries: RetryPolicy
     ) -> None:
-        """Take over a consumer that is not started; raises ValueError."""
+        """Prepare to feed a worker from an unstarted share consumer; raises ValueError."""
         if settings.exactly_once or settings.order_by_key:
             option = "exactly_once" if settings.exactly_once else "order_by_key"
             raise ValueError(
