@@ -19,7 +19,7 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import Future
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from functools import partial
 from typing import Any, Final, NamedTuple, Protocol, TypeVar
@@ -36,7 +36,7 @@ TESTED: Final = (POSTGRESQL, MYSQL, SQLITE)
 FROZEN_MS: Final = 10_000
 """After this idle time, PostgreSQL ends a suspended sender's transaction and frees its locks."""
 LOCK_WAIT_MS: Final = 15_000
-"""PostgreSQL's `lock_timeout` for the transactions that send the outbox.
+"""How long the transactions that send the outbox wait for a lock; on MySQL, for that of a table.
 
 It has to expire before the client gives up the connection. Otherwise each try would leave one more
 connection waiting, until the application gets none.
@@ -95,9 +95,7 @@ class Database(ABC):
         """
         if self._lacks_schema:
             self._within_limit(self._look_up)
-        return self._within_limit(
-            partial(self._transact, lambda execute: work(partial(self._execute, execute)))
-        )
+        return self._within_limit(partial(self._run, work))
 
     @contextmanager
     def with_time_limit(self) -> Generator[None]:
@@ -234,6 +232,20 @@ class Database(ABC):
     def _look_up(self) -> None:
         """Set `schema` to that in which a new connection finds the table."""
 
+    def _run(self, work: Callable[[Execute], T]) -> T:
+        thread = current_connection_thread()  # With an async driver, `work` runs in another one.
+
+        def execute_one(execute: Execute, statement: str, /, **values: object) -> Result:
+            if thread is not None:
+                thread.note_progress()
+            return self._execute(execute, statement, **values)
+
+        def work_with(execute: Execute) -> T:
+            with _short_table_waits(execute) if thread and self.vendor == MYSQL else nullcontext():
+                return work(partial(execute_one, execute))
+
+        return self._transact(work_with)
+
     def _within_limit(self, function: Callable[[], T]) -> T:
         if (thread := _own.delegate) is None:
             return function()
@@ -266,8 +278,6 @@ class Database(ABC):
             execute(f"SET LOCAL lock_timeout = {LOCK_WAIT_MS}")
 
     def _execute(self, execute: Execute, statement: str, /, **values: object) -> Result:
-        if (thread := current_connection_thread()) is not None:
-            thread.note_progress()
         table = ".".join(self._quoted(each) for each in (self.schema, self.table) if each)
         return execute(statement.replace("$outbox", table), backend=self.backend, **values)
 
@@ -314,3 +324,18 @@ def _says(error: BaseException, words: Iterable[str]) -> bool:
     cause = error.__cause__ or error  # Both frameworks wrap the exception of the driver.
     state = getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None)
     return any(each in str(cause) if " " in each else each == state for each in words)
+
+
+@contextmanager
+def _short_table_waits(execute: Execute) -> Generator[None]:
+    """By default, MySQL limits a wait for a row to 50 s, but one for a table only to a day or more.
+
+    It has no SET LOCAL, and the application may get this connection next.
+    """
+    before = int(first_value(execute("SELECT @@SESSION.lock_wait_timeout")))
+    execute(f"SET SESSION lock_wait_timeout = {LOCK_WAIT_MS // 1000}")
+    try:
+        yield
+    finally:
+        with suppress(Exception):  # The connection is broken, which must not hide the first error.
+            execute(f"SET SESSION lock_wait_timeout = {before}")

@@ -3,6 +3,7 @@
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
+from functools import partial
 from unittest import mock
 
 import pytest
@@ -140,6 +141,56 @@ def test_a_relay_stops_renewing_its_hold_if_the_background_loop_is_blocked(monke
     finally:
         unblock.set()
     assert renew.called
+
+
+@with_cases(
+    *variants(
+        [
+            f"django-{MARIADB}",
+            *(f"session-{e}" for e in (MARIADB, ASYNCMY, f"{MARIADB}-autocommit")),
+        ],
+        f"session-{MARIADB}",
+    )
+)
+def test_a_locked_table_leaves_no_connection_waiting(app, sent, monkeypatch):
+    monkeypatch.setattr(database, "LOCK_WAIT_MS", 1000)
+    app.leave(1)
+    own = app.queue.relay
+    with own.database.with_time_limit(), closing(own), app.admin.connect() as operator:
+        operator.exec_driver_sql("LOCK TABLES minikafka_outbox WRITE")
+        try:
+            with pytest.raises(DATABASE_ERRORS):
+                own.sweep()
+        finally:
+            operator.exec_driver_sql("UNLOCK TABLES")
+        is_default = "SELECT @@SESSION.lock_wait_timeout = @@GLOBAL.lock_wait_timeout"
+        own.database.execute("SELECT 1")
+        ask = partial(own.database._transact, lambda execute: execute(is_default))
+        assert database.first_value(own.database._within_limit(ask))
+        app.drain()
+    assert (sent(), app.rows()) == ([1], [])
+
+
+@with_cases(*variants([f"session-{PSYCOPG}", f"session-{ASYNCPG}"], f"session-{ASYNCPG}"))
+def test_a_long_transaction_has_the_limit_for_each_of_its_statements(app, monkeypatch):
+    clock, own = mock.Mock(return_value=0), app.queue.relay
+    monkeypatch.setattr(connection_thread, "monotonic_s", clock)
+    monkeypatch.setattr(connection_thread, "RESPONSE_S", 1 / 64)
+
+    def run_many_statements(execute) -> str:
+        for _ in range(4):
+            clock.return_value += 1 / 128
+            execute("SELECT 1")
+            looks = clock.call_count
+            block_until(lambda looks=looks: clock.call_count > looks or has_ended.is_set())
+        return "committed"
+
+    has_ended = threading.Event()
+    with own.database.with_time_limit(), closing(own):
+        try:
+            assert own.database.run(run_many_statements) == "committed"
+        finally:
+            has_ended.set()
 
 
 def test_the_limit_is_for_each_statement_and_an_overdue_thread_closes_its_connection(monkeypatch):
