@@ -7,7 +7,7 @@ from datetime import timedelta
 
 import pytest
 
-from minikafka import ShareConsumer
+from minikafka import ShareConsumer, sync
 from minikafka.client.work.runners import Tasks
 from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job
 from minikafka.tasks.formats.hook_log import TopicEnds, parse_checkpoint
@@ -158,6 +158,19 @@ def test_a_new_topic_is_read_from_its_start():
     ends = TopicEnds("a", {0: 5, 1: 2, 2: 1})
     assert ends.since(TopicEnds("a", {0: 3, 1: 2})) == {0: range(3, 5), 2: range(1)}
     assert ends.since(TopicEnds("b", {0: 9})) == {0: range(5), 1: range(2), 2: range(1)}
+
+
+def test_a_letter_in_a_topic_that_was_created_again_calls_its_hook(name, queues, shared_broker):
+    with_hook, without, calls = Queue(name, partitions=1), Queue(name, partitions=1), []
+    with_hook.task(end).on_dead(lambda job, _: calls.append(job.args))
+    task = without.task(max_attempts=1)(end)
+    task.enqueue("old")
+    queues.run(without), queues.run(with_hook)
+    with sync.AdminClient(**shared_broker.client_options) as admin:
+        admin.delete_topics([without.names.dead_letter_topic])
+    task.enqueue("new")
+    queues.run(without), queues.run(with_hook)
+    assert calls == [["new"]]
 
 
 def test_a_wrong_or_second_hook_is_refused():

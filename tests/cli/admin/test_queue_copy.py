@@ -13,7 +13,7 @@ from datetime import timedelta
 
 import pytest
 
-from minikafka import NewTopic, ShareConsumer, TopicPartition, sync
+from minikafka import NewTopic, OffsetAndMetadata, ShareConsumer, TopicPartition, sync
 from minikafka.client.blocking.background_loop import background_loop
 from minikafka.client.delay.steps import PARKED
 from minikafka.client.work.runners import Tasks
@@ -252,6 +252,16 @@ def test_jobs_that_a_consumer_group_has_finished_behind_a_long_one_stay_finished
     assert new.work("endless") == Counter(["endless"])
 
 
+def test_the_commits_of_an_earlier_delay_topic_leave_no_job_behind(old, new):
+    old.task.using(run_after=HOUR).enqueue("delayed")
+    stale = OffsetAndMetadata(1, uuid.uuid4().hex)
+    steps = {TopicPartition(old.owned.delayed, each): stale for each in range(PARKED)}
+    with sync.AdminClient(bootstrap_servers=old.servers) as admin:
+        admin.alter_group_offsets(old.owned.delayed, steps)
+    assert old.copy_to(new).status == 0
+    assert [each[0] for each in new.jobs()] == ["delayed"]
+
+
 def test_a_copy_beside_a_worker_warns_and_the_next_one_replaces_it(old, new):
     old.task.enqueue("early")
     assert old.copy_to(new).status == 0
@@ -290,7 +300,6 @@ def test_a_job_that_dies_again_at_its_old_offset_is_dead_and_calls_its_hook(old,
     assert [each[:2] for each in new.jobs()] == [("dead", job.id)]
 
 
-@pytest.mark.long
 def test_a_hook_that_only_the_destination_has_had_is_not_called_for_copied_letters(old, new):
     old.queue.on_dead_hooks.clear()
     old.task.enqueue("reject")
@@ -352,6 +361,33 @@ def test_a_copy_that_was_used_is_replaced_only_after_its_deletion(old, new):
     assert_refused(old, new, "queue delete")
     new.command("queue", "delete", new.name, "--yes")
     assert old.copy_to(new).status == 0
+
+
+def test_a_copy_counts_as_used_if_a_job_has_finished_behind_a_long_one(
+    new_shop, shared_broker, there
+):
+    old, new = (
+        new_shop(each, share=False, keep_done=None)
+        for each in (shared_broker.bootstrap_servers, there)
+    )
+    old.queue.enqueue_many(map(old.task.job, ("endless", "short")))
+    assert old.copy_to(new).status == 0
+
+    async def interrupt_the_long_job() -> None:
+        async with new.working(stop_timeout_s=0) as worker:
+            await until(lambda: worker.statistics.done == 1)
+
+    asyncio.run(interrupt_the_long_job())
+    assert_refused(old, new, "queue delete")
+
+
+def test_a_copy_is_not_replaced_from_another_source(old, new):
+    old.task.enqueue("moved")
+    assert old.copy_to(new).status == 0
+    old.command("queue", "delete", old.name, "--yes")
+    close_senders(old.queue.cluster)
+    old.task.enqueue("late")
+    assert_refused(old, new, "queue delete")
 
 
 def test_a_missing_queue_the_same_cluster_and_too_few_partitions_are_refused(

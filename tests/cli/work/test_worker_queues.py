@@ -152,13 +152,13 @@ async def test_only_a_child_process_enters_the_lifespan(app, start: Start, capfd
 
 
 def test_a_child_is_replaced_between_jobs_after_its_number_of_calls(app, start: Start, queues):
-    app.pooled.enqueue_many(map(app.leak.job, [False, True, False]))
+    app.pooled.enqueue_many(map(app.leak.job, [False, True, False, False]))
     worker = start("app:pooled", "--processes", "1", "--max-jobs-per-process", "2")
-    worker.wait_for(r"(?s)(ran in.*){3}")
+    worker.wait_for(r"(?s)(opened in.*){3}")
     assert worker.stop() == 0
     steps, processes = zip(*re.findall(r"(?m)^(\w+) in (\d+)$", worker.output), strict=True)
-    assert steps == ("opened", "ran", "ran", "closed", "opened", "ran", "closed")
-    assert processes == (processes[0],) * 4 + (processes[-1],) * 3 != (processes[0],) * 7
+    assert steps == ("opened", "ran", "ran", "closed") * 2 + ("opened", "closed")
+    assert [*map(processes.index, processes)] == [0] * 4 + [4] * 4 + [8] * 2
     assert (queues.enqueued(app.pooled), len(queues.dead_letters(app.pooled))) == ([], 1)
 
 
