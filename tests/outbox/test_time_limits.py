@@ -2,7 +2,7 @@
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from unittest import mock
 
@@ -15,7 +15,7 @@ from minikafka.tasks.outbox import backlog, connection_thread, database, lease, 
 from ..chaos.proxy import FaultyNetwork
 from ..effort import variants
 from ..waiting import DEADLINE_S, block_until
-from .applications import DATABASE_ERRORS, with_cases
+from .applications import DATABASE_ERRORS, RollBack, with_cases
 from .set_ups import ASYNCMY, ASYNCPG, MARIADB, PSYCOPG, PSYCOPG2
 
 APPLICATION, DATABASE = 1, 2
@@ -169,6 +169,16 @@ def test_a_locked_table_leaves_no_connection_waiting(app, sent, monkeypatch):
         assert database.first_value(own.database._within_limit(ask))
         app.drain()
     assert (sent(), app.rows()) == ([1], [])
+
+
+@pytest.mark.long
+@with_cases(*(f"{kind}-{MARIADB}-read_uncommitted" for kind in ("session", "django")))
+def test_the_limit_for_tables_leaves_the_isolation_level_of_the_relay(app):
+    own = app.queue.relay
+    with own.database.with_time_limit(), closing(own), suppress(RollBack), app.transaction():
+        app.enqueue(1)
+        assert not own.sweep()
+        raise RollBack
 
 
 @with_cases(*variants([f"session-{PSYCOPG}", f"session-{ASYNCPG}"], f"session-{ASYNCPG}"))
