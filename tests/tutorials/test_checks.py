@@ -156,6 +156,7 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     ),
     (3, "is_intact", "checksum(file.read())", "checksum(batch)", "is_intact"),
     (3, "is_intact", "start.magic == 2 and ", "", "field magic"),
+    (3, "is_intact", "start.magic == 2", "start.magic >= 2", "field magic"),
     (3, "is_intact", "start.checksum == ", "start.checksum <= ", "field checksum"),
     (3, "is_intact", "len(batch) < HEADER_BYTES", "False", "See line"),
     (3, "is_intact", " and start.checksum == checksum(file.read())", "", "a changed byte"),
@@ -255,6 +256,7 @@ def test_each_task_has_several_mutants():
 
 
 ONE_FOR_EACH_CHAPTER = {each[0]: each for each in MUTANTS}.values()
+BOUNDARY_MUTANTS = [each for each in MUTANTS if each[3] in ("start.magic >= 2", "(log) != offset")]
 
 
 @pytest.mark.usefixtures("only_this_chapter")
@@ -264,7 +266,7 @@ ONE_FOR_EACH_CHAPTER = {each[0]: each for each in MUTANTS}.values()
         pytest.param(
             *each,
             id=f"{each[0]}-{each[1] or 'given'}",
-            marks=() if each in ONE_FOR_EACH_CHAPTER else pytest.mark.long,
+            marks=() if each in (*ONE_FOR_EACH_CHAPTER, *BOUNDARY_MUTANTS) else pytest.mark.long,
         )
         for each in MUTANTS
     ],
@@ -352,6 +354,9 @@ def test_a_reader_can_return_to_a_finished_chapter(
             assert log.append(body) == offset
     begin_chapter(3)
     assert not load_my_broker().is_intact(b"apples")
+    log = load_my_broker().Log(file.with_name("batches.log"))
+    with log.file:
+        assert log.append(functions.BODIES[0]) == 0
     assert file.read_text() == later
 
 

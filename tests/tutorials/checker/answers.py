@@ -88,11 +88,11 @@ MISTAKES: dict[str, tuple] = {
     "truncates-one-record": (10, 2, "while end > 0", "if end > 0"),
     "compares-values": (10, 2, "].epoch", "].value"),
     "keeps-a-newer-epoch": (10, 2, ".epoch != leader_log", ".epoch < leader_log"),
-    "truncates-as-in-kip-101": (10, 2, "# --- Part 3", KIP_101),
-    "truncates-as-in-kip-101-under-c": (
-        *(10, 2, "# --- Part 3", KIP_101),
+    "keeps-a-newer-epoch-under-c": (
+        *(10, 2, ".epoch != leader_log", ".epoch < leader_log"),
         *("min(in_sync & alive", "max(in_sync & alive"),
     ),
+    "truncates-as-in-kip-101": (10, 2, "# --- Part 3", KIP_101),
     "asks-only-once": (10, 2, "# --- Part 3", ASKS_ONCE),
     "truncates-everything": (10, 2, "return end\n", "return 0\n"),
     "shrinks-on-its-own": (10, 3, BOTH, "me.proposed or me.in_sync"),

@@ -1,5 +1,7 @@
 """The search refuses wrong rules with a short story, and accepts right ones in any form."""
 
+import re
+
 import pytest
 
 from minikafka.tutorials.checker.files import NAIVE, naive, solved
@@ -33,6 +35,7 @@ def story_of(chapter: int, source: str | bytes, last_failure: str = "") -> Story
     "commits-old-*",
     "joins-at-old-*",
     "waits-for-a-*",
+    "keeps-a-newer-*",
     "*-kip-*",
     "asks-*",
 )
@@ -123,6 +126,13 @@ def test_what_the_code_prints_is_text_in_the_story():
     assert story.steps[-1].printed == ["<script> B"]
     assert "<script> B" in as_text(story)
     assert "<script>" not in as_html(story)
+
+
+def test_each_row_of_a_story_is_as_wide_as_its_nodes():
+    story = story_of(10, mistaken("asks-only-once"))
+    rows = as_html(story).split("<tr>")[1:]
+    cells = [re.findall(r'<t[dh](?: colspan="(\d+)")?', each) for each in rows]
+    assert {sum(int(span or 1) for span in row) for row in cells} == {len(story.steps[0].nodes)}
 
 
 def test_a_misspelt_field_is_named():
