@@ -267,7 +267,7 @@ class ReplicaManager:
 
     def _start_flushing(self) -> None:
         if self._flushing is None:
-            self._flushing = start_task(self._flush_rounds(), "flushing records")
+            self._flushing = start_task(self._flush_rounds(), "flushing records", self._loop)
 
     async def _flush_rounds(self) -> None:
         try:

@@ -46,9 +46,11 @@ def supervise(stop_node: Callable[[TaskFailed], None]) -> None:
     _stop_node.set(stop_node)
 
 
-def start_task(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
+def start_task(
+    work: Coroutine[Any, Any, T], name: str, loop: asyncio.AbstractEventLoop | None = None
+) -> asyncio.Task[T]:
     """Run `work` in a task, and stop the node if it fails; `name` is a noun phrase for the log."""
-    task = asyncio.get_running_loop().create_task(work, name=name)
+    task = (loop or asyncio.get_running_loop()).create_task(work, name=name)
     task.add_done_callback(partial(_check, name))
     return task
 

@@ -396,7 +396,7 @@ async def test_an_unexpected_error_is_logged(
         await follower.leader.produce("orders", batch_of(b"a"))
         follower.fetcher.clock = BrokenClock()
         follower.follow(0, lead_with_follower(follower.leader))
-        await until(lambda: "replication from broker 1 has stopped" in caplog.text)
+        await until(lambda: "replication from broker 1 has failed" in caplog.text)
         assert "RuntimeError: stopped" in caplog.text
 
 
