@@ -51,7 +51,8 @@ CONTROL = "(the control: no mistake at all)"
 PYTEST = (sys.executable, "-m", "pytest", "-x", "--assert=plain", "-p", "no:cacheprovider")
 PLUGINS = ("--disable-plugin-autoload", "-p", "asyncio", "-p", "hypothesispytest")
 """The others take longer to load than most mistakes take to be found."""
-DEADLINE_S = 600
+DEADLINE_S = 1800
+"""The control runs the tests of all mutants in one process, which takes several minutes."""
 PATIENCE = {"TESTS_DEADLINE_S": "20"}
 """Some mistakes let a test wait until its deadline. The control has the usual one."""
 SIMULATIONS = {
@@ -59,6 +60,7 @@ SIMULATIONS = {
     "--sim-queue": "tests/queue_sim/test_seeds.py::test_no_seed_finds_a_violation",
 }
 SIMULATION_SEEDS = 30
+SIMULATION_S = 300
 PASSED, FAILED = 0, 1
 """Exit statuses of pytest; with any other it could not run the tests."""
 VERDICTS = {PASSED: "SURVIVED", FAILED: "found"}
@@ -114,7 +116,7 @@ def run(mutation: Mutation) -> Outcome:
         "MINIKAFKA_CRASH_STATES": str(STATES),
         "MINIKAFKA_SIM_SEEDS": str(SIMULATION_SEEDS),
         "MINIKAFKA_QUEUE_SEEDS": str(SIMULATION_SEEDS),
-        "MINIKAFKA_SIM_SECONDS": str(DEADLINE_S // 2),
+        "MINIKAFKA_SIM_SECONDS": str(SIMULATION_S),
     }
     done = run_tests([mutation], mutation.tests, environment)
     verdict = VERDICTS.get(done.returncode, "BROKEN")
