@@ -6,7 +6,7 @@ import pytest
 
 from minikafka.tasks import Job
 from minikafka.tasks.outbox import courier, relay, sweeper
-from minikafka.tasks.sending import _senders, close_senders
+from minikafka.tasks.sending import close_senders
 
 from ..django_backend import settings  # noqa: F401 - before anything imports a model
 from ..django_backend.project import calls
@@ -19,10 +19,6 @@ from .set_ups import CASES
 def servers():
     with ExitStack() as stack:
         yield Servers(stack)
-    # A courier may connect after its test has ended. Left open, it would log in later tests that
-    # its broker is gone.
-    for cluster in list(_senders):
-        close_senders(cluster)
 
 
 @pytest.fixture

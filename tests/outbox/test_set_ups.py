@@ -244,7 +244,7 @@ def test_an_async_pool_of_psycopg_is_used_only_in_its_own_loop(app):
 @with_cases("session-sqlite", "connection-sqlite+aiosqlite")
 @pytest.mark.parametrize("kind", ["savepoint", "savepoint_by_hand"])
 def test_on_sqlite_a_job_in_a_first_savepoint_follows_the_transaction(app, kind):
-    with suppress(RollBack), app.transaction():
+    with app.dying_after_commit(), suppress(RollBack), app.transaction():
         with getattr(app, kind)():
             app.order(1)
         raise RollBack
