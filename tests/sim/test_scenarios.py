@@ -113,7 +113,7 @@ def test_the_new_groups_keep_their_invariants_while_a_node_loses_its_power():
         members=2, has_dead_letters=True, has_transactions=True, isolation_level="read_committed"
     )
     setup = Setup(
-        3,
+        2,
         partitions=3,
         producers=1,
         readers=0,
