@@ -1,9 +1,9 @@
 """Repairs the damaged partitions of a node, with one asyncio task for each.
 
-A task repeats `mend` until the log is free of damage, and warns at intervals while it waits. A
-replica whose log is open keeps its role and its place in the ISR meanwhile. A leader gives up its
-leadership only if that can help: if the lost records are not committed, or if the other replicas
-run an old release, which sends batches only when it is the leader.
+A task repeats `mend` until the log is free of damage, and warns at intervals while it waits. During
+the repair, a replica with an open log keeps its role and its place in the ISR. A leader gives up
+its leadership only if that can help: if the lost records are not committed, or if the other
+replicas run an old release, which sends batches only when it is the leader.
 """
 
 import asyncio
