@@ -9,6 +9,7 @@ placeholders         replaces ${file:...} and ${env:...} in such settings
 text_encoding        reads text files in the encodings that editors write
 tls_server           the server's side of TLS, between a socket and its protocol
 errors               the errors of connections
+timeouts             a time limit that can be extended while it runs
 connection           the client's side: sends requests, and matches the responses to them
 control_connection   the same for the control port
 send_buffer          sends bytes and parts of files, in order

@@ -11,7 +11,7 @@ modules for TLS and SASL are imported on use.
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import Callable, Iterator
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
@@ -29,6 +29,7 @@ from .errors import (
     NetworkException,
     WrongSecurityProtocol,
 )
+from .timeouts import wait_in_steps
 
 if TYPE_CHECKING:
     from ssl import SSLContext
@@ -179,8 +180,8 @@ class Connector:
 
         async def attempt(address: str, timeout_s: float) -> P:
             try:
-                async with _timeout_in_steps(timeout_s):
-                    return (await loop.create_connection(protocol, address, port, **tls))[1]
+                connecting = loop.create_connection(protocol, address, port, **tls)
+                return (await wait_in_steps(connecting, _short_steps(timeout_s)))[1]
             except OSError as error:
                 if refusal := self.tls_refusal(error, host, port):
                     raise refusal from error
@@ -209,27 +210,14 @@ class Connector:
 PLAINTEXT: Final = Connector()
 
 
-@contextlib.asynccontextmanager
-async def _timeout_in_steps(timeout_s: float) -> AsyncGenerator[None]:
-    """Act like `asyncio.timeout`, but count a blocked turn of the event loop as one short step.
+def _short_steps(timeout_s: float) -> Iterator[float]:
+    """Divide a timeout into steps, so that a blocked turn of the event loop uses up only one.
 
     Connecting takes several turns, so a program whose turns take a second could never connect.
     """
-    loop = asyncio.get_running_loop()
-
-    def step(left_s: float) -> None:
-        nonlocal timer
-        if left_s <= 0:
-            limit.reschedule(loop.time())
-        else:
-            timer = loop.call_later(min(left_s, TIMEOUT_STEP_S), step, left_s - TIMEOUT_STEP_S)
-
-    async with asyncio.timeout(None) as limit:
-        timer = loop.call_later(min(timeout_s, TIMEOUT_STEP_S), step, timeout_s - TIMEOUT_STEP_S)
-        try:
-            yield
-        finally:
-            timer.cancel()
+    while timeout_s > 0:
+        yield min(timeout_s, TIMEOUT_STEP_S)
+        timeout_s -= TIMEOUT_STEP_S
 
 
 def _protocol_name(*, has_tls: bool, has_sasl: bool) -> str:

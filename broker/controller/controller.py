@@ -29,6 +29,7 @@ from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record as LogRecord
 from ...transport.addresses import Address
+from ...transport.timeouts import wait_in_steps
 from ..log import checkpoints
 from ..log.files import CorruptLog, Files, StorageError
 from ..log.log import Log
@@ -380,23 +381,17 @@ class Controller:
 
         Its disk may be slow, and a second request would only queue up behind the first one.
         """
-        loop, epoch = asyncio.get_running_loop(), self.epoch
+        epoch = self.epoch
 
-        def check() -> None:
-            nonlocal timer
-            if self.has_leader and self.epoch == epoch:
-                timer = loop.call_later(DECISION_CHECK_S, check)
-            else:
-                limit.reschedule(loop.time())
+        def steps_s() -> Iterator[float]:
+            yield timeout_ms / 1000
+            while self.has_leader and self.epoch == epoch:
+                yield DECISION_CHECK_S
 
-        timer = loop.call_later(timeout_ms / 1000, check)
         try:
-            async with asyncio.timeout(None) as limit:
-                return await self.send_request(request, MAX_DECISION_MS)
+            return await wait_in_steps(self.send_request(request, MAX_DECISION_MS), steps_s())
         except TimeoutError:
             raise ControllerUnavailable("the controller has not answered, and is gone") from None
-        finally:
-            timer.cancel()
 
     async def handle_request(self, request: Any, connection: Any) -> Any:
         """Return the response to another node's request, which came over `connection`."""

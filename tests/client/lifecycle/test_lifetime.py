@@ -77,6 +77,17 @@ def test_each_loop_delivers_the_records_that_it_leaves(address, topic):
         asyncio.run(producer.send(topic, b"v"))
 
 
+def test_a_producer_may_have_to_connect_while_its_loop_ends(address, topic):
+    async def view() -> None:
+        producer = await Producer(**address, linger_ms=NEVER_MS).start()
+        await producer.send(topic, b"v")
+        for connection in producer._running.network._connections():
+            connection.abort("the test has cut it")
+
+    asyncio.run(view())
+    assert end_offset(address, topic) == 1
+
+
 @pytest.mark.parametrize(
     ("kind", "call"),
     [
