@@ -19,8 +19,7 @@ from .copies import LEADER, LOADED
 MAX_WAIT_S = 15.0
 """How long the comparison of log start offsets waits for replicas that do not answer."""
 MAX_WAIT_AT_ZERO_S = 3.0
-"""How long the comparison of log start offsets waits for replicas if our log seems to start at 0.
-The wait is short, because that start cannot make any replica delete records."""
+"""The shorter wait if our log seems to start at 0, which cannot make any replica delete records."""
 NO_CHECKPOINT = -1
 """A replica sends this as its high watermark to say that it had no checkpoint. It knows its log
 start only from the file name of its first segment, so that start is unreliable."""
@@ -85,9 +84,8 @@ def agreed_start(claimed: int, first_offset: int, answers: Sequence[Batches | No
     known = _reaching(first_offset, answers)
     if not claimed:
         starts = sorted(each.log_start_offset for each in known)
-        confirmed = starts[:-1] + [
-            each.log_start_offset for each in known if each.standing == LEADER
-        ]
+        of_leader = [each.log_start_offset for each in known if each.standing == LEADER]
+        confirmed = starts[:-1] + of_leader
         is_undecided = not confirmed and 0 not in starts and None in answers
         return None if is_undecided else max(confirmed, default=0)
     saved = [each for each in known if each.high_watermark != NO_CHECKPOINT]

@@ -30,10 +30,7 @@ log = logging.getLogger("minikafka.repair")
 
 
 class NoSourceInCluster(CorruptLog):
-    """The metadata log cannot be repaired, because all other voters run a release that is too old.
-
-    Such a release does not answer the request for single batches.
-    """
+    """The metadata log cannot be repaired: all other voters run a release without ReadBatches."""
 
 
 class MetadataRepair:

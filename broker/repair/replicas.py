@@ -93,19 +93,14 @@ class ReplicaRepairs:
         self._reopen = reopen
         self._loop = asyncio.get_running_loop()
         config = live.config
-        address_of = partial(
-            peer_address,
-            brokers=image.brokers,
-            routes=config.routes,
-            listener=peer_listener(config),
-        )
+        routes, listener = config.routes, peer_listener(config)
+        address_of = partial(peer_address, brokers=image.brokers, routes=routes, listener=listener)
         self._brokers = Brokers(config.node_id, address_of, self._loop, connector, REPAIR)
         self._tasks: dict[object, asyncio.Task[None]] = {}
         self._writing = asyncio.Lock()
         self._refused: dict[TopicPartition, set[int]] = {}
         """For each partition, the brokers that answered the last repair request with
-        NOT_LEADER_OR_FOLLOWER. Followers that run an old release do that, because they cannot send
-        batches."""
+        NOT_LEADER_OR_FOLLOWER, as the followers of an old release do."""
 
     def repair(self, name: TopicPartition) -> None:
         """Begin to repair a damaged log from the other replicas, unless that is under way."""
@@ -178,9 +173,8 @@ class ReplicaRepairs:
             await asyncio.sleep(patience.next_pause_s())
 
     def _should_hand_over(self, partition: Partition) -> bool:
-        is_uncommitted = any(
-            each.end_offset > partition.high_watermark for each in partition.log.holes
-        )
+        holes = partition.log.holes
+        is_uncommitted = any(each.end_offset > partition.high_watermark for each in holes)
         is_refused = bool(self._refused.get(partition.log_name))
         return partition.is_led_here and (is_uncommitted or is_refused)
 
@@ -359,18 +353,13 @@ class ReplicaRepairs:
     async def _compare_start(self, partition: Partition) -> None:
         began_s = self._loop.time()
         patience = Patience(began_s)
-        while (
-            claimed := partition.start_check.claimed_start
-        ) is not None and not partition.is_removed:
-            name = partition.log_name
+        name, check = partition.log_name, partition.start_check
+        while (claimed := check.claimed_start) is not None and not partition.is_removed:
             others = self._other_replicas(name)
             answers = await asyncio.gather(*(source(0, 1) for source in self._sources(name)))
             for index, each in enumerate(others):
-                if (
-                    each in self._refused.get(name, ())
-                    and each in partition.start_check.follower_ranges
-                ):
-                    answers[index] = of_old_follower(partition.start_check.follower_ranges[each])
+                if each in self._refused.get(name, ()) and each in check.follower_ranges:
+                    answers[index] = of_old_follower(check.follower_ranges[each])
             first_offset = partition.log.segments[0].base_offset
             if self._loop.time() >= began_s + (MAX_WAIT_S if claimed else MAX_WAIT_AT_ZERO_S):
                 silent = {each for each, answer in zip(others, answers, strict=True) if not answer}
@@ -418,9 +407,8 @@ class ReplicaRepairs:
         reassignment was already removing before do not count.
         """
         image = self._find_image(partition.log_name)
-        return set(image.removing if image else ()).difference(
-            partition.start_check.leaving_earlier
-        )
+        removing = set(image.removing if image else ())
+        return removing.difference(partition.start_check.leaving_earlier)
 
     def _other_replicas(self, name: TopicPartition) -> list[int]:
         """Return the broker ids of the other replicas, in the order in which to ask them.

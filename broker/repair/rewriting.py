@@ -56,11 +56,9 @@ class Rewriting:
         self.new: list[Segment] = []
         self.next_offset = old[0].base_offset
         self.fingerprint = 0
-        """A running checksum over the base offsets and CRCs of the batches in the last new
-        segment."""
+        """A running checksum over the base offsets and CRCs of the last new segment's batches."""
         self.start_offset = damaged.log.log_start_offset
-        """Batches that end below this offset count as deleted, and are not copied to the new
-        segments."""
+        """Batches that end below this offset count as deleted, and are not copied."""
         self._deleted: BatchHeader | None = None
         """The header of the last batch that was skipped because it is below the log start. None
         once an empty batch has been written in the place of the skipped ones."""
@@ -154,11 +152,8 @@ class Rewriting:
             if segment.base_offset >= max(damaged.compacted_offset, copied_offset):
                 segment.fingerprint = None
             # An empty transaction index makes a start rebuild it.
-            content = (
-                b""
-                if is_unindexed
-                else log.aborted.encode(segment.base_offset, segment.next_offset)
-            )
+            offsets = segment.base_offset, segment.next_offset
+            content = b"" if is_unindexed else log.aborted.encode(*offsets)
             paths = segment.save_aborted(content) if content or is_unindexed else []
             await damaged.flush([segment.file, *segment.save_indexes(), *paths])
         await self._verify(copied_offset)

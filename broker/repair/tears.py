@@ -14,10 +14,9 @@ from .filling import Filling
 async def tear_to_cut(damaged: DamagedLog, *, may_wait: bool) -> int | None:
     """Return the offset at which to truncate a log because a tear cannot be repaired, or None.
 
-    A tear is damage that may be a write which a crash interrupted. If `may_wait` is true, the
-    repair gives up only when the leader cannot supply the batch. Otherwise it gives up as soon as
-    none of the replicas that answer can. The result is None while the leader may need our later
-    batches to repair its own log. Raises LogChanged.
+    If `may_wait` is true, the repair gives up only when the leader cannot supply the batch.
+    Otherwise it gives up as soon as none of the replicas that answer can. The result is None while
+    the leader may need our later batches to repair its own log. Raises LogChanged.
     """
     lost = [offset for offset, is_final in damaged.unfilled.items() if is_final or not may_wait]
     for tear in damaged.unloaded.tears if damaged.unloaded else ():
