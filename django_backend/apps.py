@@ -1,8 +1,14 @@
 """The Django application that has the outbox and the command."""
 
 from importlib import import_module
+from typing import TYPE_CHECKING
 
 from django.apps import AppConfig
+
+from ..tasks.known_queues import FINDERS
+
+if TYPE_CHECKING:
+    from ..tasks.queue import Queue
 
 
 class MinikafkaConfig(AppConfig):
@@ -16,3 +22,18 @@ class MinikafkaConfig(AppConfig):
         from .framework import base
 
         import_module(".checks", base.__package__)
+        FINDERS.add(_queues_named)
+
+
+def _queues_named(name: str) -> list["Queue"]:
+    """Return the default backend's queue with this name, or else those of the other backends."""
+    from .backend import KafkaBackend  # That module imports this one.
+    from .framework import task_backends
+
+    backends = {
+        each.alias: each
+        for each in task_backends.all()
+        if isinstance(each, KafkaBackend) and (not each.queues or name in each.queues)
+    }
+    chosen = [backends["default"]] if "default" in backends else backends.values()
+    return [each.queue(name) for each in chosen]

@@ -4,6 +4,7 @@ import re
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Final, TypeVar
+from weakref import WeakSet
 
 from django.apps import apps
 from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections, transaction
@@ -36,6 +37,8 @@ class DjangoDatabase(Database):
         self.vendor = connections[alias].vendor
         self._alias = alias
         self._database_name: object = None
+        self._waiting_in_test = WeakSet[Callable[[], None]]()
+        """The commit hooks in a TestCase that have not run. A rollback frees them."""
 
     def add(self, row: Mapping[str, Any]) -> int:
         """Insert a row in the current transaction, and return its key."""
@@ -54,8 +57,20 @@ class DjangoDatabase(Database):
     def after_commit(self, function: Callable[[], None]) -> None:
         """Use Django's commit hook; a transaction without `atomic` has none."""
         connection = self._connection()
-        if connection.in_atomic_block or connection.get_autocommit():
+        if any(getattr(each, "_from_testcase", False) for each in connection.atomic_blocks):
+            self._waiting_in_test.add(function)
+            connection.on_commit(partial(self._run_in_test, function))
+        elif connection.in_atomic_block or connection.get_autocommit():
             connection.on_commit(function)
+
+    def has_jobs_that_never_commit(self) -> bool:
+        """Look at the commit hooks, because a query would count in `assertNumQueries`."""
+        return bool(self._waiting_in_test)
+
+    def _run_in_test(self, function: Callable[[], None]) -> None:
+        """Run a commit hook for `captureOnCommitCallbacks`."""
+        self._waiting_in_test.discard(function)
+        function()
 
     def is_in_test_case(self) -> bool:
         """A TestCase runs in `atomic`."""

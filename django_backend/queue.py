@@ -27,6 +27,7 @@ from ..tasks.formats import instructions
 from ..tasks.hooks import hook_arguments
 from ..tasks.job import Job
 from ..tasks.kit_brokers import are_kit_brokers
+from ..tasks.known_queues import DECLARED
 from ..tasks.lifespan import Lifespan, in_lifespan
 from ..tasks.outbox.relay import Relay, never_held_us
 from ..tasks.outbox.store import Entry
@@ -57,6 +58,7 @@ class DjangoQueue(Queue):
         """The options are those of `KafkaBackend`; raises ValueError or TypeError."""
         lifespan = _by_path(lifespan) if isinstance(lifespan, str) else lifespan
         super().__init__(name, lifespan=lifespan, outbox=None, **options)
+        del DECLARED[id(self)]  # The current settings decide which queue a name stands for.
         self.database = DjangoDatabase(backend.alias, database)
         if isinstance(imports, str):
             raise TypeError(f"imports must be a list of modules, such as {[imports]}")

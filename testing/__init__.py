@@ -41,10 +41,11 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from .broker import Broker, BrokerFailed
     from .cluster import Cluster
+    from .notices import TestKitWarning
     from .queues import Queues
     from .registry import Registry
 
-__all__ = ["Broker", "BrokerFailed", "Cluster", "Queues", "Registry"]
+__all__ = ["Broker", "BrokerFailed", "Cluster", "Queues", "Registry", "TestKitWarning"]
 
 _MODULES = {
     "Broker": "broker",
@@ -52,6 +53,7 @@ _MODULES = {
     "Cluster": "cluster",
     "Queues": "queues",
     "Registry": "registry",
+    "TestKitWarning": "notices",
 }
 
 

@@ -202,6 +202,10 @@ class Database(ABC):
         """Return whether a test runs in a transaction that other threads cannot see into."""
         return False
 
+    def has_jobs_that_never_commit(self) -> bool:
+        """Return whether jobs wait for the commit of a transaction that a test will roll back."""
+        return False
+
     def release(self) -> None:
         """Give this thread's connection back if it belongs to the application's pool."""
         self._within_limit(self._release)

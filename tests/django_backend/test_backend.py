@@ -15,7 +15,7 @@ from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import connections, transaction
-from django.test import override_settings, utils
+from django.test import TestCase, override_settings, utils
 from django.utils import timezone
 
 from minikafka.django_backend import outbox
@@ -29,7 +29,7 @@ from minikafka.sync import AdminClient
 from minikafka.tasks import Job, UnknownTask, blocked_loop, kit_brokers
 from minikafka.tasks.outbox.sweeper import keep_sweeping
 from minikafka.tasks.sending import close_senders
-from minikafka.testing import Queues
+from minikafka.testing import Queues, TestKitWarning
 
 from ..postgres import running_postgres
 from ..waiting import block_until
@@ -137,6 +137,29 @@ def test_only_committed_jobs_are_sent(database, queues, queue, here, rows):
     here(note).enqueue("autocommit")
     assert sent(queues, queue) == ["committed", "autocommit"]
     assert not rows.exists()
+
+
+def test_a_run_warns_only_of_jobs_whose_transaction_never_commits(queues, queue, here, recwarn):
+    def run() -> tuple[int, int]:
+        recwarn.clear()
+        done = queues.run(queue.name).done
+        return done, [each.category for each in recwarn].count(TestKitWarning)
+
+    atomics = TestCase._enter_atomics()  # as `django_db` does
+    try:
+        with TestCase.captureOnCommitCallbacks(execute=True):
+            here(note).enqueue("sent")
+        with transaction.atomic():
+            here(note).enqueue("rolled back")
+            transaction.set_rollback(True)
+        assert run() == (1, 0)
+        here(note).enqueue("stuck")
+        assert run() == (0, 1)
+    finally:
+        TestCase._rollback_atomics(atomics)
+    with transaction.atomic():
+        here(note).enqueue("will commit")
+        assert run() == (0, 0)
 
 
 def test_a_manual_transaction_is_left_to_the_sweep(queues, queue, here):

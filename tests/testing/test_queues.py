@@ -5,7 +5,7 @@ import os
 import pytest
 
 from minikafka.client.options.config_file import VARIABLE, read_client_config
-from minikafka.tasks import Pause, Queue, current_attempt
+from minikafka.tasks import Pause, Queue, current_attempt, known_queues
 from minikafka.testing import Broker, Queues
 from minikafka.testing.environment import ADDRESS_VARIABLES
 
@@ -43,3 +43,17 @@ def test_a_job_waits_for_the_clock_if_its_outage_lasts(kafka_queues, kafka_broke
     failures["long"] = 0
     kafka_broker.clock.advance(seconds=after_s or 1)
     assert kafka_queues.run(queue) == (1, 0, 0)
+
+
+def test_a_name_stands_for_the_one_queue_that_has_it(kafka_queues, monkeypatch):
+    monkeypatch.setattr(known_queues, "FINDERS", set())  # Other tests set up Django.
+    Queue("by-name").task(lambda: None, name="old")  # as left by an earlier test
+    sender, queue = Queue("by-name"), Queue("by-name", max_attempts=1, partitions=1)
+    job = queue.task(lambda: 1 / 0, name="fail").enqueue()
+    assert kafka_queues.enqueued("by-name") == [job]
+    assert kafka_queues.run("by-name", queue) == (0, 0, 1)
+    assert len(kafka_queues.dead_letters("by-name")) == 1
+    sender.task(lambda: None, name="other")
+    for name in "by-name", "unknown":
+        with pytest.raises(ValueError, match=name):
+            kafka_queues.run(name)
