@@ -36,6 +36,7 @@ from .lifecycle.exit_limit import limit_exit
 from .lifecycle.process_end import sigterm
 from .lifecycle.shared_start import SharedStart
 from .lifecycle.signals import STOP_SIGNALS, ending_action, handling_stop_signals
+from .network.retry_log import is_cluster_lost
 from .options.config import suggest_keywords
 from .producer import Producer
 from .share_consumer import ShareConsumer
@@ -156,7 +157,9 @@ class Worker:
             order_by_key=order_by_key,
             isolation_level=isolation_level,
             statistics=self.statistics,
-            supervisor=Supervisor(self._count_side_failure),
+            supervisor=Supervisor(
+                self._count_side_failure, lambda: is_cluster_lost(consumer.bootstrap_servers)
+            ),
         )
         self._source = self._new_source(consumer, settings)
         self._dispatcher = self._source.dispatcher

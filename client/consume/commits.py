@@ -34,6 +34,7 @@ from ..group.coordinator import Coordinator
 from ..group.offsets import Commit, CommittedOffsets, GroupMetadata, OffsetAndMetadata
 from ..network.network import Network
 from ..network.reactions import OFFSET_COMMIT, Reaction
+from ..network.retry_warnings import is_unavailability
 from .subscription import Subscription
 
 log = logging.getLogger(__name__)
@@ -103,7 +104,7 @@ class Commits:
             return
         if (commit := self._uncommitted()).offsets:
             deadline_ms = self._network.now_ms() + timeout_ms
-            work = self._commit_quietly(commit, deadline_ms)
+            work = self._commit_quietly(commit, deadline_ms, is_repeated=True)
             self._background = self._network.loop.create_task(work)
 
     async def commit_quietly(self, timeout_ms: int) -> None:
@@ -139,11 +140,15 @@ class Commits:
         if self._background is not None:
             await asyncio.wait((self._background,), timeout=timeout_ms / 1000)
 
-    async def _commit_quietly(self, commit: Commit, deadline_ms: int) -> None:
+    async def _commit_quietly(
+        self, commit: Commit, deadline_ms: int, *, is_repeated: bool = False
+    ) -> None:
+        """Commit, and log an error. An outage is no news if a later commit makes up for this."""
         try:
             await self._commit(commit, deadline_ms)
         except KafkaError as error:
-            log.warning("auto-commit failed: %s", error)
+            if not (is_repeated and is_unavailability(error) and self._network.retry_log.is_lost()):
+                log.warning("auto-commit failed: %s", error)
 
     async def _commit(self, commit: Commit, deadline_ms: int) -> None:
         if not commit.offsets:

@@ -9,6 +9,7 @@ requests        retries requests to the controller and to partition leaders, for
                 and offset lookups; producer and consumer retry their own: `produce/sender`,
                 `consume/fetcher`
 outcome         the results of a request about several things
-retry_log       warnings about errors that are retried
+retry_warnings  which retried errors are logged, so that an outage is reported once
+retry_log       shares that state among the clients of a process, and logs
 control_plane   requests to minikafka's own control planes, for `Cluster`
 """

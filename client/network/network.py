@@ -55,7 +55,7 @@ from ..errors import ClientNotRunning, last_error
 from ..lifecycle.tasks import BackgroundTask, OnEnd, TaskFunction, require_loop
 from .metadata import FIRST_VERSION_OF_EPOCHS, Metadata, TopicInfo, without_epochs
 from .reactions import METADATA
-from .retry_log import RetryLog, recent_warnings
+from .retry_log import RetryLog
 from .watch import Watch
 
 T = TypeVar("T")
@@ -118,7 +118,7 @@ class Network:
         )
         self.on_change: list[Callable[[], None]] = []
         """Called whenever `changed` fires, for background tasks that do not wait for it."""
-        self.retry_log = RetryLog(self.now_ms, recent_warnings(self.loop))
+        self.retry_log = RetryLog(self.now_ms, settings.bootstrap_servers)
         self.is_connected = False
         """Whether any connection is open."""
         self.outage_count = 0
@@ -157,6 +157,7 @@ class Network:
         except BaseException:
             await self.close()
             raise
+        self.retry_log.open((each.host, each.port) for each in self.metadata.brokers.values())
         self.start_task(self._keep_fresh)
 
     def start_task(self, work: TaskFunction, on_end: OnEnd | None = None) -> BackgroundTask:
@@ -172,6 +173,7 @@ class Network:
         This takes full effect even if the call is cancelled.
         """
         self.changed.close()
+        self.retry_log.close()
         tasks, self._tasks = self._tasks, []
         channels, self._channels = self._channels.values(), {}
         for task in tasks:
@@ -212,7 +214,7 @@ class Network:
         channel = self._channel(node_id, lane)
         connection = channel.ready(*address)
         if connection is None and (error := self.connection_error(node_id, lane)) is not None:
-            self.retry_log.note_connection(f"{address[0]}:{address[1]}", error)
+            self.retry_log.note_unreachable(f"{address[0]}:{address[1]}", error)
             if node_id >= 0:
                 self.request_refresh()
         return connection
@@ -407,13 +409,23 @@ class Network:
                     connection = await self.connection(ANY_NODE, timeout_ms)
                 await self._refresh(connection, self._patience_ms)
                 self._refresh_error = None
+                self.retry_log.note_metadata()
+                self._note_missing_leaders()
             except KafkaError as error:
                 # The refresh is still due; `metadata` decides when to try again.
                 self._refresh_error = error
-                self.retry_log.note("Metadata", "the cluster", error)
+                self.retry_log.note_metadata(error)
                 self._patience_ms = min(2 * self._patience_ms, self.settings.request_timeout_ms)
                 if isinstance(error, AuthenticationFailed):  # It came without a wait.
                     await self.changed.wait(self.now_ms() + REFUSAL_MS)
+
+    def _note_missing_leaders(self) -> None:
+        """Note partitions without a leader: they get no request, so they cause no other error."""
+        for topic in self.metadata.topics.values():
+            if count := len(topic.partitions) - len(topic.available):
+                text = f"no leader for {count} of its {len(topic.partitions)} partitions"
+                error = KafkaError.of(ErrorCode.LEADER_NOT_AVAILABLE, text)
+                self.retry_log.note("Metadata", f"topic {topic.name!r}", error)
 
     def _request_is_late(
         self, connection: Connection, partitions: Collection[tuple[str, int]]
@@ -518,7 +530,10 @@ class Network:
             for callback in self.on_outage:
                 callback()
         if has_failed:
+            self.retry_log.note_failed_connection(channel and channel.error)
             self.request_refresh()
+        elif channel is not None and channel.connection is not None:
+            self.retry_log.note_reached(channel.connection.address)
         self._notify()
 
     def _may_have_missed_outage(self, new: Connection | None) -> bool:

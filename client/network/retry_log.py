@@ -1,87 +1,125 @@
-"""Warnings about errors that the client retries, so that no endless retry is silent.
+"""Logs the errors that clients retry, so that no endless retry is silent.
 
-A leader that moves and a coordinator that loads its groups are normal and take less than a second,
-so these errors are logged only if they last longer. Errors that should not happen are logged at
-once. A client logs at most one warning in ten seconds for each API.
-
-A worker has a dozen clients, which all notice the same outage. So a client also leaves out a line
-that another client in its event loop has just logged. A line with any other text is not affected.
-
-CONCURRENT_TRANSACTIONS is never logged: a producer may get it at each transaction, while the
-markers of the previous one are written.
+`retry_warnings` decides what is logged. All running clients of a process that use the same cluster
+share that state, whatever their thread or event loop. They recognize each other by the addresses of
+their bootstrap servers and brokers.
 """
 
 import logging
-from collections.abc import Callable
+import os
+import threading
+from collections.abc import Callable, Iterable
 from typing import Final
-from weakref import WeakKeyDictionary
+from weakref import WeakSet
 
-from ...protocol.errors import ErrorCode, KafkaError
-from ..errors import named
+from ...protocol.errors import KafkaError
+from ..options.config import parse_servers
+from .retry_warnings import RetryWarnings, is_unavailability
 
 log = logging.getLogger(__name__)
 
-LOG_AFTER_MS: Final = 1000
-LOG_EVERY_MS: Final = 10_000
-FORGET_AFTER_MS: Final = 60_000
-"""After this time without an error, the next one counts as new."""
-MAX_ERRORS: Final = 1000
-
-_AT_ONCE: Final = frozenset(
-    {
-        ErrorCode.UNKNOWN_SERVER_ERROR,
-        ErrorCode.CORRUPT_MESSAGE,
-        ErrorCode.REQUEST_TIMED_OUT,
-        ErrorCode.KAFKA_STORAGE_ERROR,
-    }
-)
-_recent_by_loop: Final = WeakKeyDictionary[object, dict[str, int]]()
+Address = tuple[str, int]
 
 
-def recent_warnings(loop: object) -> dict[str, int]:
-    """Return the lines that the clients of an event loop have logged lately, with their times."""
-    return _recent_by_loop.setdefault(loop, {})
+class _Process:
+    """The logs of the running clients, and the lock for these and their shared state."""
+
+    def __init__(self) -> None:
+        self.reset()
+
+    def reset(self) -> None:
+        self.lock = threading.RLock()
+        self.logs = WeakSet[RetryLog]()
+
+    def find(self, addresses: Iterable[Address]) -> "RetryLog | None":
+        """Return the log of a running client of the cluster that has one of these addresses."""
+        wanted = set(addresses)
+        with self.lock:
+            return next((each for each in self.logs if not wanted.isdisjoint(each.addresses)), None)
 
 
 class RetryLog:
-    """The warnings of one client."""
+    """Passes the errors of one client to the state of its cluster, and logs what is due."""
 
-    def __init__(self, now_ms: Callable[[], int], recent: dict[str, int]) -> None:
-        """`now_ms` returns the loop's time, and `recent` is from `recent_warnings`."""
+    def __init__(self, now_ms: Callable[[], int], servers: Iterable[Address]) -> None:
+        """`now_ms` returns the loop's time, and `servers` are the bootstrap servers."""
         self._now_ms = now_ms
-        self._recent = recent
-        self._errors: dict[tuple[str, str], tuple[int, int]] = {}
-        """The times of the first and the last error, by API and partition or group."""
-        self._quiet_until_ms: dict[str, int] = {}
+        self.addresses = dict.fromkeys(servers)
+        self._cluster = ",".join(f"{host}:{port}" for host, port in self.addresses)
+        self._warnings = RetryWarnings()
+
+    def open(self, brokers: Iterable[Address]) -> None:
+        """Join the other clients of the cluster, after these brokers were found."""
+        self.addresses |= dict.fromkeys(brokers)
+        with _process().lock:
+            if (other := _process().find(self.addresses)) is not None:
+                self._warnings, self._cluster = other._warnings, other._cluster
+            _process().logs.add(self)
+        self.note_metadata()
+
+    def close(self) -> None:
+        """Leave the other clients; the state of a cluster ends with its last one."""
+        with _process().lock:
+            _process().logs.discard(self)
 
     def note(self, api: str, where: str, error: KafkaError) -> None:
         """Note an error before a request is sent again; `where` names the partition or group."""
-        is_normal = error.code is ErrorCode.CONCURRENT_TRANSACTIONS
-        if not is_normal and self._is_due(api, where, error):
-            self._warn(api, "%s (%s) failed, retrying: %s", api, where, named(error))
+        self._log(lambda now_ms: self._warnings.request_failed(now_ms, id(self), api, where, error))
 
-    def note_connection(self, address: str, error: KafkaError) -> None:
-        """Note that connecting failed and will be tried again; the error names the address."""
-        if self._is_due("connect", address, error):
-            self._warn("connect", "%s; retrying", error)
+    def note_metadata(self, error: KafkaError | None = None) -> None:
+        """Note the result of a request for metadata, which shows whether the cluster responds."""
+        if error is None:
+            self._log(lambda now_ms: self._warnings.metadata_arrived(now_ms, self._cluster))
+        elif is_unavailability(error):
+            self._log(lambda now_ms: self._warnings.metadata_failed(now_ms, self._cluster, error))
+        else:
+            self.note("Metadata", "the cluster", error)
 
-    def _is_due(self, api: str, where: str, error: KafkaError) -> bool:
-        """Record the error and return whether to log it."""
-        now_ms = self._now_ms()
-        first_ms, last_ms = self._errors.pop((api, where), (now_ms, now_ms))
-        if now_ms - last_ms > FORGET_AFTER_MS:
-            first_ms = now_ms
-        if len(self._errors) >= MAX_ERRORS:
-            self._errors.clear()
-        self._errors[api, where] = first_ms, now_ms
-        is_normal = now_ms - first_ms < LOG_AFTER_MS and error.code not in _AT_ONCE
-        return not is_normal and now_ms >= self._quiet_until_ms.get(api, now_ms)
+    def note_failed_connection(self, error: KafkaError | None) -> None:
+        """Note that a connection did not open because of `error`, or with None that it broke."""
+        if error is None or is_unavailability(error):
+            self._log(self._warnings.connection_failed)
 
-    def _warn(self, api: str, text: str, *arguments: object) -> None:
-        now_ms, recent, line = self._now_ms(), self._recent, text % arguments
-        for old in [each for each, at_ms in recent.items() if now_ms >= at_ms + LOG_EVERY_MS]:
-            del recent[old]
-        if line not in recent:
-            recent[line] = now_ms
-            self._quiet_until_ms[api] = now_ms + LOG_EVERY_MS
-            log.warning(text, *arguments)
+    def note_unreachable(self, address: str, error: KafkaError) -> None:
+        """Note that a connection is needed, and that the last attempt has failed."""
+        if is_unavailability(error):
+            warnings, cluster = self._warnings, self._cluster
+            self._log(lambda now_ms: warnings.broker_unreachable(now_ms, cluster, address, error))
+        else:
+            self.note("Connecting", address, error)
+
+    def note_reached(self, address: str) -> None:
+        """Note that a connection has opened."""
+        self._log(lambda _: self._warnings.broker_reached(address))
+
+    def is_lost(self) -> bool:
+        """Return whether the cluster is down or only just back; see `is_cluster_lost`."""
+        with _process().lock:
+            return self._warnings.is_lost(self._now_ms())
+
+    def _log(self, event: Callable[[int], str | None]) -> None:
+        with _process().lock:
+            line = event(self._now_ms())
+        # The end of an outage is a warning too: without a logging configuration, Python shows no
+        # lower level, and the log would end with a cluster that is down.
+        if line is not None:
+            log.warning("%s", line)
+
+
+def is_cluster_lost(servers: str | list[str]) -> bool:
+    """Return whether the cluster with these bootstrap servers is down, or only just back.
+
+    Its running clients report that, so other work that fails because of it need not be logged.
+    """
+    found = _process().find(parse_servers(servers))
+    return found is not None and found.is_lost()
+
+
+_PROCESS: Final = _Process()
+if hasattr(os, "register_at_fork"):  # A child lacks the clients and threads of its parent.
+    os.register_at_fork(after_in_child=_PROCESS.reset)
+
+
+def _process() -> _Process:
+    """Return the state of this process; a simulation has one for each of its processes."""
+    return _PROCESS

@@ -36,7 +36,7 @@ from ..network.metadata import BrokerAddress
 from ..network.network import Lane, Network, Signal
 from ..network.outcome import error_of
 from ..network.reactions import SHARE_FETCH, Reaction
-from ..network.retry_log import LOG_EVERY_MS
+from ..network.retry_warnings import LOG_EVERY_MS
 from ..record import ShareRecord
 from .acquired import acquired_of
 from .claims import CLAIM_EVERY_MS, Claims

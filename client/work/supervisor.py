@@ -1,7 +1,8 @@
 """Keeps a worker running when a side task fails: moving delayed jobs, or writing dead letters.
 
 A side task keeps its records until it has succeeded, so a failure loses nothing. The supervisor
-counts the failure, logs it with a remedy, and sets the time of the next attempt.
+counts the failure, logs it with a remedy, and sets the time of the next attempt. It does not log
+the failures during an outage of the cluster, which the clients report once for the whole process.
 """
 
 import asyncio
@@ -10,6 +11,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple
 
 from ...protocol.errors import KafkaError
+from ..network.retry_warnings import is_unavailability
 from .failure_report import describe
 
 log = logging.getLogger("minikafka.client.worker")
@@ -37,6 +39,7 @@ class _Failure(NamedTuple):
     backoff_s: float
     retry_at_s: float
     log_at_s: float
+    was_logged: bool = False
 
 
 class Supervisor:
@@ -45,8 +48,12 @@ class Supervisor:
     Such work moves delayed jobs or writes dead letters, for example.
     """
 
-    def __init__(self, count: Callable[[], None]) -> None:
+    def __init__(
+        self, count: Callable[[], None], is_cluster_lost: Callable[[], bool] = lambda: False
+    ) -> None:
         """Track the failures of a worker's background work; `count` is called for each."""
+        self.is_cluster_lost = is_cluster_lost
+        """Returns whether the clients are reporting an outage of the worker's cluster."""
         self._count = count
         self._failures: dict[SideTask, _Failure] = {}
 
@@ -57,7 +64,7 @@ class Supervisor:
         except Exception as error:  # noqa: BLE001 - no error of a side task may stop the worker
             self.failed(task, error)
             return False
-        if self._failures.pop(task, None) is not None:
+        if (last := self._failures.pop(task, None)) is not None and last.was_logged:
             log.info("the worker can %s again", task.action)
         return True
 
@@ -69,6 +76,9 @@ class Supervisor:
             last = _Failure(type(error), FIRST_BACKOFF_S / 2, now_s, now_s)
         is_outage = isinstance(error, KafkaError) and error.retriable
         backoff_s = min(2 * last.backoff_s, OUTAGE_BACKOFF_S if is_outage else MAX_BACKOFF_S)
+        if is_unavailability(error) and self.is_cluster_lost():
+            self._failures[task] = last._replace(backoff_s=backoff_s, retry_at_s=now_s + backoff_s)
+            return
         is_logged = type(error) is not last.kind or now_s >= last.log_at_s
         if is_logged:
             log.log(
@@ -78,7 +88,7 @@ class Supervisor:
                 exc_info=None if isinstance(error, KafkaError) else error,
             )
         log_at_s = now_s + LOG_AGAIN_S if is_logged else last.log_at_s
-        self._failures[task] = _Failure(type(error), backoff_s, now_s + backoff_s, log_at_s)
+        self._failures[task] = _Failure(type(error), backoff_s, now_s + backoff_s, log_at_s, True)
 
     def refused(self, what: str, error: Exception | str, result: str) -> None:
         """Count and log that a single record cannot be copied, and what has become of it."""

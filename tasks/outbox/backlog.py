@@ -6,10 +6,11 @@ a queue that has no worker.
 
 import contextlib
 import threading
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from ...client.work.real_time import monotonic_s
-from ..cluster import now_s
+from ..cluster import QueueCluster, now_s
 from ..job import Job
 from .database import Database, Execute, first_value
 from .event import EVENTS, Event
@@ -37,10 +38,10 @@ class Waiting(NamedTuple):
 class Backlog:
     """Counts the rows that wait in an outbox table; any thread may read the last count."""
 
-    def __init__(self, database: Database) -> None:
+    def __init__(self, database: Database, cluster: Callable[[], QueueCluster]) -> None:
         """Create a counter of an outbox's unsent rows; nothing connects before `count`."""
         self._database = database
-        self._report = Reports("rows", database)
+        self._report = Reports("rows", database, cluster)
         self._counted_s = monotonic_s()
         self.waiting = {EVENTS: Waiting()}
         """The waiting rows by queue name; the events are under EVENTS."""
@@ -75,7 +76,7 @@ class Backlog:
         for queue, each in found.items():
             if each.age_s >= OLD_S:
                 what = "events" if queue == EVENTS else f"jobs of queue {queue!r}"
-                self._report(
+                self._report.delay(
                     f"{what} are stuck in the outbox",
                     f"row {each.oldest_key}, the oldest of {each.rows}, has waited for "
                     f"{each.age_s:.0f} s; check that a worker runs for them, and read its log",

@@ -57,7 +57,7 @@ class EventRelay:
         `cluster` is called only when there are events; they wait while `may_send` is False.
         """
         self.database = database
-        self.report = Reports("events", database)
+        self.report = Reports("events", database, cluster)
         self._cluster = cluster
         self._may_send = may_send
         self._store = EventStore(database)
@@ -190,7 +190,7 @@ class EventRelay:
             raise
 
     def _keep_lease(self) -> None:
-        self.report("events are late", "the cluster is slow or down")
+        self.report.delay("events are late")
         with contextlib.suppress(Exception):  # To give up now would repeat the events for certain.
             self._lease.renew()
 

@@ -99,7 +99,7 @@ class Relay:
         """
         self.database = database
         self.store = Store(database, queue)
-        self.report = Reports(f"queue {queue!r}", database)
+        self.report = Reports(f"queue {queue!r}", database, lambda: senders(None).cluster)
         self._may_send = may_send
         self._senders = senders
         self._undeleted: dict[int, _Hold] = {}
@@ -178,7 +178,7 @@ class Relay:
         return wait_for_cluster(_errors_of(sender, jobs), partial(self._renew, hold), stop)
 
     def _renew(self, hold: _Hold) -> None:
-        self.report("jobs are late", "the cluster is slow or down")
+        self.report.delay("jobs are late")
         with contextlib.suppress(Exception):  # To give up now would repeat the jobs for certain.
             until_us = after_us(HOLD_S)
             self.store.extend(hold.keys, hold.until_us, until_us)

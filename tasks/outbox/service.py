@@ -36,7 +36,7 @@ class OutboxService(Generic[D]):
         `cluster` finds the cluster of the events. They wait while `may_send` returns False.
         """
         self.database = database
-        self.backlog = Backlog(database)
+        self.backlog = Backlog(database, self.cluster)
         self._cluster = cluster
         self._may_send = may_send
         self._users = Counter[asyncio.AbstractEventLoop]()

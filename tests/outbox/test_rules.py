@@ -91,12 +91,24 @@ def test_a_sender_rests_after_a_failure_and_then_tries_again(clock):
 
 
 def test_each_problem_is_logged_once_a_minute_and_as_an_error_if_it_has_a_remedy(clock, caplog):
-    report = reports.Reports("jobs", mock.Mock(remedy_for={DOWN: "the remedy"}.get))
+    cluster = mock.Mock(return_value=mock.Mock(servers="127.0.0.1:1"))
+    report = reports.Reports("jobs", mock.Mock(remedy_for={DOWN: "the remedy"}.get), cluster)
     for clock.return_value in 0, 59, 60:
         report("they wait", DOWN)
         report("they wait", ValueError("first line\nthe parameters"))
     lines = [(e.levelno, e.args[-1]) for e in caplog.records if e.args and e.args[0] == "jobs"]
     assert lines == [(logging.ERROR, "the remedy"), (logging.WARNING, "ValueError: first line")] * 2
+
+
+def test_an_outage_that_the_clients_report_is_not_logged_again(caplog, monkeypatch):
+    report = reports.Reports("jobs", mock.Mock(remedy_for={}.get), mock.Mock())
+    denial = KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    for is_lost, expected in (True, ["denied"]), (False, ["denied", "late", "timed out"]):
+        monkeypatch.setattr(reports, "is_cluster_lost", mock.Mock(return_value=is_lost))
+        report.delay("late")
+        report("timed out", KafkaError.of(ErrorCode.REQUEST_TIMED_OUT))
+        report("denied", denial)
+        assert [e.args[2] for e in caplog.records if e.args and e.args[0] == "jobs"] == expected
 
 
 def test_a_sweeper_waits_only_without_rows_and_reconnects_after_an_error():

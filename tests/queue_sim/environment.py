@@ -13,6 +13,7 @@ from inspect import unwrap
 from unittest.mock import patch
 
 from minikafka.client.consumer import Consumer
+from minikafka.client.network import retry_log
 from minikafka.client.producer import Producer
 from minikafka.client.work.in_flight import Work
 from minikafka.client.work.real_time import monotonic_s
@@ -27,7 +28,7 @@ from ..sim.process import PROCESS
 def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
     """Within a `with` block, clocks follow `loop`, and all that is random follows `seed`."""
     source, set_seed = random.Random(f"environment {seed}"), random.Random.seed
-    quarantines = defaultdict(Quarantine)
+    quarantines, retry_logs = defaultdict(Quarantine), defaultdict(retry_log._Process)
 
     def wall_clock() -> float:
         return EPOCH_MS / 1000 + loop.now_s
@@ -47,6 +48,7 @@ def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
             "minikafka.tasks.worker.queue_worker.current_quarantine",
             lambda: quarantines[PROCESS.get()],
         ),
+        patch.object(retry_log, "_process", lambda: retry_logs[PROCESS.get()]),
         patch("minikafka.tasks.lifespan._open", {}),  # Killed workers leave theirs open.
         patch("os.urandom", source.randbytes),
         patch("random._urandom", source.randbytes),

@@ -27,6 +27,8 @@ from ....protocol.topic_partition import TopicPartition
 from ...consume.commits import COMMIT_ALL_MS
 from ...consumer import Consumer
 from ...group.offsets import OffsetAndMetadata
+from ...network.retry_log import is_cluster_lost
+from ...network.retry_warnings import is_unavailability
 from .finished import encode
 from .ledger import WorkLedger
 
@@ -170,6 +172,8 @@ class WorkCommits:
 
     def _failed(self, error: KafkaError) -> None:
         """Log an error after which the next commit may succeed; stop the worker after others."""
+        if is_unavailability(error) and is_cluster_lost(self._consumer.bootstrap_servers):
+            return  # The clients report the outage.
         if error.retriable or error.code in _NOT_A_MEMBER:
             log.warning("commit failed: %s", error)
         else:

@@ -12,7 +12,7 @@ import pytest
 from minikafka import Consumer, KafkaError, TopicPartition
 from minikafka.client.consume import fetcher
 from minikafka.client.errors import KafkaTimeout, UnsupportedByCluster
-from minikafka.client.network import retry_log
+from minikafka.client.network import retry_warnings
 from minikafka.protocol.api.fetch import FetchRequest, FetchResponse
 from minikafka.protocol.api.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from minikafka.protocol.batch import CONTROL_BIT
@@ -175,7 +175,7 @@ async def test_a_partition_is_fetched_again_after_a_missing_permission(scripted)
 
 
 async def test_a_partition_without_permission_is_fetched_again_beside_others(caplog, monkeypatch):
-    monkeypatch.setattr(retry_log, "LOG_AFTER_MS", 0)
+    monkeypatch.setattr(retry_warnings, "LOG_AFTER_MS", 0)
     refusals = [ErrorCode.TOPIC_AUTHORIZATION_FAILED] * 3
 
     def handle(request: FetchRequest) -> FetchResponse:

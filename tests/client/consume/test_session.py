@@ -11,7 +11,7 @@ import pytest
 from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer, TopicPartition
 from minikafka.client.consume.session import Listeners, RebalanceListener
 from minikafka.client.errors import ClientNotRunning, KafkaTimeout
-from minikafka.client.network import retry_log
+from minikafka.client.network import retry_warnings
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.errors import ErrorCode, IllegalGeneration, InvalidRecord
 from minikafka.testing.broker import Broker
@@ -212,7 +212,7 @@ async def test_a_refused_topic_raises_its_error_until_it_is_available(
 async def test_a_missing_topic_is_logged_and_named_after_a_timeout(
     scripted, cluster, group, group_id, caplog, monkeypatch
 ):
-    monkeypatch.setattr(retry_log, "LOG_AFTER_MS", 0)
+    monkeypatch.setattr(retry_warnings, "LOG_AFTER_MS", 0)
     cluster.topic_error = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     consumer = member_at(scripted, group_id=group_id)
     await consumer.unsubscribe()

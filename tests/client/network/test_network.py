@@ -18,7 +18,6 @@ from minikafka.client.network.network import (
     Signal,
     Wakeup,
 )
-from minikafka.client.network.retry_log import FORGET_AFTER_MS, LOG_AFTER_MS, LOG_EVERY_MS, RetryLog
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
@@ -449,61 +448,3 @@ async def test_a_wait_without_time_lets_other_tasks_run():
 
 async def _work(worked: asyncio.Event) -> None:
     worked.set()
-
-
-MOVED = KafkaError.of(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-BROKEN = KafkaError.of(ErrorCode.UNKNOWN_SERVER_ERROR)
-
-
-def lines_of(
-    caplog: pytest.LogCaptureFixture, *notes: tuple[int, str, str, KafkaError]
-) -> list[str]:
-    """Return the log lines for these errors: time in ms, API, partition or group, error."""
-    clock = [0]
-    retry_log = RetryLog(lambda: clock[0], {})
-    for clock[0], api, where, error in notes:
-        retry_log.note(api, where, error)
-    return [record.getMessage() for record in caplog.records]
-
-
-def test_an_error_that_passes_within_a_second_is_not_logged(caplog):
-    notes = [(time_ms, "Fetch", "t-0", MOVED) for time_ms in range(0, LOG_AFTER_MS, 100)]
-    assert lines_of(caplog, *notes) == []
-
-
-def test_an_error_that_lasts_is_logged_at_intervals(caplog):
-    notes = [(time_ms, "Fetch", "t-0", MOVED) for time_ms in range(0, 2 * LOG_EVERY_MS, 100)]
-    line = f"Fetch (t-0) failed, retrying: NOT_LEADER_OR_FOLLOWER: {MOVED}"
-    assert lines_of(caplog, *notes) == [line] * 2
-
-
-def test_an_error_that_should_not_happen_is_logged_at_once(caplog):
-    notes = [
-        (0, "Fetch", "t-0", BROKEN),
-        (1, "Fetch", "t-1", BROKEN),
-        (2, "Produce", "t-0", BROKEN),
-    ]
-    assert [line.split(" failed")[0] for line in lines_of(caplog, *notes)] == [
-        "Fetch (t-0)",
-        "Produce (t-0)",
-    ]
-
-
-def test_an_error_that_returns_much_later_counts_as_new(caplog):
-    notes = [(count * (FORGET_AFTER_MS + 1), "Fetch", "t-0", MOVED) for count in range(5)]
-    assert lines_of(caplog, *notes) == []
-
-
-async def test_the_clients_of_a_loop_log_the_same_problem_once_and_each_other_one(caplog):
-    storage = KafkaError.of(ErrorCode.KAFKA_STORAGE_ERROR)
-    problems = [("a-0", BROKEN), ("b-0", BROKEN), ("a-0", storage)]
-    for where, error in problems * 2:
-        network_of(NOBODY).retry_log.note("Produce", where, error)
-    assert len(caplog.messages) == len(set(caplog.messages)) == len(problems)
-
-
-async def test_a_line_that_was_left_out_does_not_hide_the_next_problem_of_its_client(caplog):
-    first, second = (network_of(NOBODY).retry_log for _ in range(2))
-    for retry_log, where in (first, "a-0"), (second, "a-0"), (second, "b-0"):
-        retry_log.note("Produce", where, BROKEN)
-    assert len(caplog.messages) == 2

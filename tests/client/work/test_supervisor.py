@@ -36,3 +36,18 @@ def test_the_backoff_doubles_and_starts_again_after_a_quiet_minute(caplog, monke
         backoffs_s.append(supervisor.backoff_s(TASK))
     assert backoffs_s == [0.25, 0.5, 1, 0.25]
     assert [each.exc_info[0] for each in caplog.records] == [KeyError] * 2
+
+
+async def test_a_failure_is_logged_only_if_an_outage_does_not_explain_it(caplog):
+    caplog.set_level(logging.INFO, module.log.name)
+    is_lost = True
+    supervisor = Supervisor(lambda: None, lambda: is_lost)
+    assert not await supervisor.run(TASK, attempt(CannotConnect()))
+    assert supervisor.backoff_s(TASK) > 0
+    assert await supervisor.run(TASK, attempt())
+    supervisor.failed(TASK, CannotConnect())
+    assert caplog.records == []
+    supervisor.failed(TASK._replace(action="read"), KeyError())
+    is_lost = False
+    supervisor.failed(TASK, CannotConnect())
+    assert [each.levelno for each in caplog.records] == [logging.ERROR, logging.WARNING]
