@@ -148,7 +148,7 @@ def test_records_stay_text(ui):
     expect(other.locator("pre").last).to_have_text('{\n  "amount": 12\n}')
 
 
-@pytest.mark.parametrize(("locale", "mark"), [("en", "cut"), ("ko", "일부만 표시")])
+@pytest.mark.parametrize(("locale", "mark"), [("en", "truncated"), ("ko", "일부만 표시")])
 def test_a_cut_record_is_marked(ui, locale, mark):
     page = ui.open("topics", locale=locale)
     row = {"partition": 0, "offset": 0, "timestamp": None, "size_bytes": 0}
@@ -611,7 +611,7 @@ def test_links_between_nodes_can_be_cut(ui, cluster):
     cut = page.get_by_role("button", name=re.compile("^Cut 1 . 3$"))
     restore = page.get_by_role("button", name=re.compile("^Restore 1 . 3$"))
     cut.click()
-    expect(page.get_by_text("nodes 1 and 3 do not reach each other")).to_be_visible()
+    expect(page.get_by_text("nodes 1 and 3 cannot reach each other")).to_be_visible()
     restore.click()
     expect(cut).to_be_visible()
 
@@ -631,7 +631,7 @@ def test_a_cluster_without_a_controller_is_not_well(ui, cluster, is_controller):
             if len(topic.partitions[0].replicas) == 1:  # Of other tests; the page warns of them.
                 admin.delete_topics([topic.name])
     page = ui.open()
-    expect(page.get_by_text("All 3 nodes run")).to_be_visible()
+    expect(page.get_by_text("All 3 nodes are running")).to_be_visible()
 
     def stop(route):
         """Stop the controller, or the two nodes without which it cannot change anything."""
@@ -644,7 +644,7 @@ def test_a_cluster_without_a_controller_is_not_well(ui, cluster, is_controller):
     page.route("**/api/cluster", stop)
     page.reload()
     expect(page.get_by_text("no controller at present")).to_be_visible()
-    expect(page.get_by_text("All 3 nodes run")).not_to_be_visible()
+    expect(page.get_by_text("All 3 nodes are running")).not_to_be_visible()
 
 
 def test_a_controller_that_is_not_a_broker_is_enough(ui, cluster):
@@ -656,7 +656,7 @@ def test_a_controller_that_is_not_a_broker_is_enough(ui, cluster):
 
     page.route("**/api/cluster", answer)
     page.reload()
-    expect(page.get_by_text("All 3 nodes run")).to_be_visible()
+    expect(page.get_by_text("All 3 nodes are running")).to_be_visible()
     expect(page.get_by_text("no controller at present")).to_have_count(0)
 
 
@@ -755,8 +755,8 @@ def test_a_cut_link_is_a_step(scripts):
         }"""
     )
     assert texts == [
-        "The link between nodes 1 and 2 is cut: they do not reach each other.",
-        "Nodes 1 and 2 reach each other again.",
+        "The link between nodes 1 and 2 is cut: they cannot reach each other.",
+        "Nodes 1 and 2 can reach each other again.",
     ]
 
 

@@ -1,12 +1,27 @@
 // Parts that several views use: tables, states, forms with a confirmation.
 
-import { server } from "./api.js";
+import { path, server } from "./api.js";
 import { create, h } from "./dom.js";
 import { currentLanguage, number, t } from "./language.js";
 import { translate } from "./translation.js";
 
 const PAGE_ROWS = 25;
 const SIGNS = { ok: "●", warning: "▲", error: "✕" };
+/** A dot before a digit is in a number or an IP address. */
+const BETWEEN_WORDS = /(?<=[\p{L}\d][_/(])(?=[\p{L}\d])|(?<=[\p{L}\d]\.)(?=\p{L})/u;
+
+/**
+ * A text whose names may wrap after ".", "_", "/" and "(". A browser takes `shop.tasks.send_mail` for one
+ * word, and would break it wherever the line ends.
+ */
+export function wrappable(text) {
+  return h("span", null, text.split(BETWEEN_WORDS).map((part, index) => [index > 0 && h("wbr"), part]));
+}
+
+/** A link to the page of a topic, a group or a queue; `section` is "topics", "groups" or "queues". */
+export function nameLink(section, name, text = name) {
+  return h("a", { href: path`#/${section}/${name}` }, wrappable(text));
+}
 
 /** A state with a sign, so that it is readable without colour. */
 export function state(kind, text) {
@@ -34,8 +49,9 @@ export function facts(...pairs) {
 /**
  * A table that shows 25 rows at a time, with a search field if it has more.
  *
- * A column is { title, cell(row), value(row), isNumber, isMinor }; `title` is the name of a text in
- * `texts`. Columns with a `value` can be sorted; a narrow screen leaves out minor ones. `onChange` redraws the view.
+ * A column is { title, cell(row), value(row), isNumber, isMinor, kind }; `title` is the name of a text in
+ * `texts`. Columns with a `value` can be sorted; a narrow screen leaves out minor ones. `kind` has the
+ * CSS classes that give a column its width. `onChange` redraws the view.
  */
 export class Table {
   #columns;
@@ -65,10 +81,10 @@ export class Table {
         pages > 1 && this.#pager(begin, shown.length, found.length, pages)),
       h("div", { class: "scroll" },
         h("table", null,
-          h("thead", null, h("tr", null, this.#columns.map((column) => this.#heading(column)))),
+          h("thead", null, h("tr", { "data-label": t("sortBy") }, this.#columns.map((column) => this.#heading(column)))),
           h("tbody", null, shown.map((row) => (
             h("tr", { key: keyOf(row) }, this.#columns.map((column) => (
-              h("td", { class: classOf(column) }, column.cell(row))
+              h("td", { class: classOf(column), "data-label": t(column.title) }, column.cell(row))
             )))
           ))))),
       !found.length && h("p", { class: "quiet" }, t(rows.length ? "nothingFound" : "nothingYet")));
@@ -140,7 +156,7 @@ export function numberColumn(title, field, options = {}) {
 }
 
 function classOf(column) {
-  return [column.isNumber && "number", column.isMinor && "minor"].filter(Boolean).join(" ") || null;
+  return [column.isNumber && "number", column.isMinor && "minor", column.kind].filter(Boolean).join(" ") || null;
 }
 
 function compare(a, b) {
@@ -162,7 +178,7 @@ export function confirm(question, action, refusal) {
 export function ask(question, action, fields, refusal = t("cancel")) {
   const dialog = create(h("dialog", { "aria-label": question },
     h("form", { method: "dialog" },
-      h("p", { class: "question" }, question),
+      h("p", { class: "question" }, wrappable(question)),
       fields.map((field) => h("label", null, field.label, input(field),
         field.hint && h("small", null, field.hint))),
       h("div", { class: "buttons" },

@@ -47,8 +47,12 @@ export class Guide {
     this.#open = finished.name;
   }
 
-  /** Return the experiments, or only the explanation if the reader cannot stop nodes. */
+  /** Return the experiments, or only an explanation if no node could take over or the reader cannot stop nodes. */
   render(state, canExperiment) {
+    if (state.replicas.length === 1) {
+      const text = t("oneCopyText", state.replicas[0]);
+      return [h("h2", null, t("oneCopy")), h("p", null, text), h("p", null, t("oneCopyHint"))];
+    }
     if (!canExperiment) return [h("h2", null, t("why")), this.#reasons(state)];
     return [
       h("h2", null, t("tryIt")),

@@ -35,6 +35,7 @@ export default {
   previous: "Previous",
   next: "Next",
   pages: "Pages",
+  sortBy: "Sort by",
   range: (first, last, total) => `${first}–${last} of ${total}`,
   nothingFound: "Nothing matches the search.",
   nothingYet: "Nothing here yet.",
@@ -72,29 +73,32 @@ export default {
   start: "Start",
   nodeIs: (id, state) => `node ${id} is ${state}`,
   missingVote: (id) =>
-    `node ${id} has no vote, because its data directory is new; it gets the vote when it has caught up and all nodes run version 0.3.0 or later`,
+    `node ${id} has no vote in controller elections, because its data directory is new; it can vote once it has caught up and all nodes run version 0.3.0 or later`,
   noController:
     "no controller at present: until a majority of the voters elects one, topics cannot change and partitions get no new leader",
-  linkIsCut: (from, to) => `nodes ${from} and ${to} do not reach each other`,
+  linkIsCut: (from, to) => `nodes ${from} and ${to} cannot reach each other`,
   addNode: "Add a node",
   addingNode: "Starting …",
-  links: "Cut the link between two nodes: both keep running, but do not reach each other.",
+  links: "Cut the link between two nodes: both keep running, but cannot reach each other.",
   cutLink: (from, to) => `Cut ${from} – ${to}`,
   restoreLink: (from, to) => `Restore ${from} – ${to}`,
-  cut: (size) => `The beginning; the whole has ${size}.`,
-  recordIsCut: "cut",
+  cut: (size) => `Only the beginning is shown. The full size is ${size}.`,
+  recordIsCut: "truncated",
   moreHeaders: (more) => `${count(more, "more header")} not shown`,
   allWell: (nodeCount) => (
     nodeCount === 1
-      ? "The node runs, and every partition has a leader."
-      : `All ${nodeCount} nodes run, and all replicas are in sync.`
+      ? "The node is running, and every partition has a leader."
+      : `All ${nodeCount} nodes are running, and all replicas are in sync.`
   ),
   clusterLine: (address, id) => `Connected to ${address} · cluster id ${id}`,
   readOnly: "read-only: to make changes, open the URL that the command has printed",
   liveInvitation: "See how records survive",
-  liveInvitationText:
-    "Follow a record from the producer to all replicas, step by step. Then stop the leader, and watch "
-    + "another node take over.",
+  liveInvitationText: (canKill) => (
+    "Follow a record from the producer to all replicas, step by step."
+    + (canKill ? " Then stop the leader, and watch another node take over." : "")
+  ),
+  singleInvitation: "See how a record is stored",
+  singleInvitationText: "Follow a record from the producer to the disk, and on to the consumers, step by step.",
   liveOpen: "Open the live picture",
 
   // Configs
@@ -154,7 +158,7 @@ export default {
   waiting: "Waiting for new records …",
   tailing: "New records appear at the top.",
   skipped: (skipped) => (
-    `Too fast to show everything: ${count(skipped, "record")} left out. Lists of records have them all.`
+    `Too fast to show everything: ${count(skipped, "record")} left out. To see them all, choose another option under “Show”.`
   ),
   noCopy: "no value",
   tombstone: "no value: deletes the key",
@@ -173,28 +177,35 @@ export default {
   resending: "Resending …",
   wasResent: "resent",
   resendResult: (resent, before, cancelled) => (
-    `${count(resent, "dead letter")} resent.${before ? ` Skipped ${format(before)} resent before.` : ""}`
+    `${count(resent, "dead letter")} resent.${before ? ` Skipped ${format(before)} that had already been resent.` : ""}`
     + `${cancelled ? ` Skipped ${count(cancelled, "cancelled job")}.` : ""}`
   ),
 
   // Queues
   queues: "Queues",
-  queuesLead: "Task queues, and the groups that read topics. A job counts as waiting until it is finished.",
+  queuesLead: "Task queues, and the consumer groups of other topics. “Waiting” includes the jobs that are running.",
   taskQueue: "Task queue",
   queueGroup: "Group",
   "jobs.waiting": "Waiting",
   "jobs.delayed": "Delayed",
   "jobs.dead": "Dead",
-  oldestJob: "Oldest",
+  oldestJob: "Longest wait",
   workers: "Workers",
   nextDue: "Next due",
   deadLetterTopics: "Dead letter topics",
   "jobsTitle.waiting": "Waiting jobs",
   "jobsTitle.delayed": "Delayed jobs",
-  waitingJobsLead: "The oldest unfinished job of each partition.",
-  delayedJobsLead: (shown, all) => `Jobs that are not in their topic yet${all > shown ? `: ${format(shown)} of ${format(all)}` : ""}.`,
-  waitingSince: "Since",
-  due: "Due",
+  waitingJobsLead: "A sample of the jobs that are due or running: the oldest one in each partition.",
+  delayedJobsLead: (shown, all) => (
+    `Jobs that are planned for later, or are waiting for a retry.${all > shown ? ` Showing ${format(shown)} of ${format(all)}.` : ""}`
+  ),
+  "timeTitle.since": "Waiting since",
+  "timeTitle.due": "Due",
+  "timeTitle.ended": "Ended",
+  "timeOf.since": (time) => `since ${time}`,
+  "timeOf.due": (time) => `due ${time}`,
+  "timeOf.ended": (time) => `ended ${time}`,
+  failedAt: "Failed at",
   task: "Task",
   arguments: "Arguments",
   "span.seconds": (value) => `${value} s`,
@@ -206,13 +217,16 @@ export default {
   "jobs.cancelled": "Cancelled",
   "jobs.done": "Done",
   "jobsTitle.dead": "Dead jobs",
-  deadJobsLead: (shown) => `Jobs that have failed for good.${shown ? ` These are the first ${format(shown)}; search to see others.` : ""}`,
+  deadJobsLead: (shown) => (
+    "Jobs that have failed for good, also called dead letters. They run again only if you retry them."
+    + (shown ? ` These are the first ${format(shown)}; search to see others.` : "")
+  ),
   jobAction: "Action",
   jobDuration: "Duration",
   "job.retry": "Retry job",
   "job.cancel": "Cancel job",
   keepJob: "Back",
-  cancelQuestion: (task, id) => `Cancel job ${id} of task ${task}? This cannot be undone. A running call is not interrupted.`,
+  cancelQuestion: (task, id) => `Cancel job ${id} of task ${task}? This cannot be undone. If the job is already running, it is not interrupted.`,
   pauseQueue: "Pause queue",
   resumeQueue: "Resume queue",
   pauseQuestion: (name) => `Pause queue ${name}? Running jobs finish, and all others wait.`,
@@ -222,7 +236,7 @@ export default {
   queueIsPaused: (name, until) => `queue ${name} is paused until ${until ?? "it is resumed"}`,
   queueHasOutage: (name, workers) => `a task has paused ${count(workers, "worker")} of queue ${name}`,
   queueHasOldWorkers: (name, workers) => (
-    `queue ${name} has ${count(workers, "worker")} of version 0.5.0 or older; such workers ignore pauses, cancellations and single retries`
+    `queue ${name} has ${count(workers, "worker")} of version 0.5.0 or older; such workers ignore pauses, cancellations and the button “Retry job”`
   ),
   findJobs: "Find jobs",
   jobSearchText: "Argument, error or id",
@@ -231,20 +245,22 @@ export default {
   jobAttempts: "Attempts",
   lastError: "Last error",
   traceback: "Traceback",
-  retryNow: "Retry now",
+  retryNow: "Run retries now",
   schedules: "Schedules",
   timing: "Timing",
-  lastTick: "Last tick",
-  nextTick: "Next tick",
-  noJobFound: "No job matches. The search finds finished jobs only in a queue with keep_done, and no job that still waits in an outbox.",
-  waitingMayRun: "A waiting job may also be running or just finished: the cluster does not tell.",
+  lastTick: "Last run",
+  nextTick: "Next run",
+  noJobFound:
+    "No job matches. Finished jobs are kept only if the queue has the option keep_done. Jobs that are still in an outbox, "
+    + "a table in your database, cannot be found here.",
+  waitingMayRun: "A job that is listed as waiting may already be running, or may have just finished.",
   moreJobs: (shown) => `These are the first ${count(shown, "job")}. Narrow the search to see others.`,
-  tickNotSent: (due) => `${due} (no worker has sent it)`,
+  tickNotSent: "overdue: no worker has enqueued it",
   queueHasFailingJobs: (name, jobs, task) => `queue ${name} has ${count(jobs, "failing job")} of task ${task}`,
   queueNeedsWorker: (name) => `queue ${name} has jobs to run, but no worker`,
   queueHasDeadLetters: (name, letters) => `queue ${name} has ${count(letters, "dead letter")} from the last 24 hours`,
   queueHasParkedJobs: (name, jobs) => (
-    `queue ${name} has ${count(jobs, "delayed job")} that could not be moved; the workers' logs say why`
+    `queue ${name} has ${count(jobs, "parked job")}, which workers could not put into the queue when due; the workers' logs say why`
   ),
   moreQueueWarnings: (more) => `${count(more, "more warning")} about queues`,
   queuesUnknown: "cannot read the state of the queues",
@@ -255,19 +271,19 @@ export default {
     `Delete ${count(jobs, kind === "dead" ? "dead letter" : `${kind} job`)}, with all records in ${topics}? This cannot be undone.`
   ),
   purgeOtherGroups: (groups) => `Other groups use these topics, and lose the records too: ${groups}.`,
-  purgeSparesFetched: "The workers may have fetched thousands of jobs, which they run unless they restart.",
-  purgeEndangersLetters: "A dead letter that only points to its record cannot be resent afterwards.",
+  purgeSparesFetched: "Workers may already have fetched thousands of these jobs. They still run those, unless you restart them.",
+  purgeEndangersLetters: "Afterwards, you cannot resend dead letters that were stored without a copy of their record.",
 
   // Groups
-  internalGroups: "Show the groups that move delayed jobs",
+  internalGroups: "Show the internal groups for delayed jobs",
   topicGroupsLead: "The groups that have offsets in this topic, with their lag in this topic.",
-  groupsLead: "Consumers with the same group id divide the records of their topics.",
+  groupsLead: "Consumers with the same group id split the records of their topics among themselves.",
   type: "Type",
   "type.classic": "classic",
   "type.consumer": "consumer",
   "type.share": "share",
-  "typeMeaning.classic": "Each partition has one member. One of the members assigns the partitions, in a rebalance of the whole group.",
-  "typeMeaning.consumer": "Each partition has one member. The coordinator moves partitions one by one, and the others do not pause.",
+  "typeMeaning.classic": "Each partition is read by one member. One of the members assigns the partitions, in a rebalance of the whole group.",
+  "typeMeaning.consumer": "Each partition is read by one member. The coordinator moves partitions one by one, and the others do not pause.",
   "typeMeaning.share": "Several members take records from the same partition, and acknowledge each one.",
   groupEpoch: "Group epoch",
   assignmentEpoch: "Assignment epoch",
@@ -290,9 +306,9 @@ export default {
   "run.finished": "finished",
   "run.open": (lag) => (lag === null ? "not all finished" : `${format(lag)} unfinished`),
   "run.acquired": (member, delivery) => `locked by ${member}${delivery > 1 ? `, delivery ${delivery}` : ""}`,
-  "run.back": (deliveries) => `came back after delivery ${deliveries}`,
+  "run.back": (deliveries) => `available again after delivery ${deliveries}`,
   "run.acknowledged": "accepted",
-  "run.archiving": "waits for its dead letter",
+  "run.archiving": "becoming a dead letter",
   "run.archived": "given up or skipped",
   "run.more": "rest of the window",
   "run.new": "not delivered yet",
@@ -304,7 +320,7 @@ export default {
   deleteGroupQuestion: (group) => `Delete the group ${group} with its offsets? This cannot be undone.`,
   member: "Member",
   members: "Members",
-  noMembers: "No consumer of this group runs at present.",
+  noMembers: "No consumer of this group is running.",
   noPartitions: "no partitions",
   committed: "Committed",
   end: "End",
@@ -337,7 +353,7 @@ export default {
 
   // The live picture
   liveLead:
-    "A topic is divided into partitions. A partition is a list of records, and several nodes have a copy of it, called a "
+    "A topic is divided into partitions. A partition is a list of records, and several nodes can have a copy of it, called a "
     + "replica. Producers write to one of them, the leader. The others, the followers, fetch from it; those that keep up are "
     + "in sync. A box is a record, and its number is the offset. Its border is dashed until the record is on the disk.",
   noTopics: "There is no topic yet.",
@@ -364,7 +380,7 @@ export default {
   writeSteadily: "Keep writing",
   stopWriting: "Stop writing",
   sampled: "too many changes to show each: some steps are combined",
-  notDetailed: "This cluster reports only the high watermark. The steps before it follow from the rules of replication.",
+  notDetailed: "This cluster reports only the high watermark. The picture infers the other steps from the rules of replication.",
   pictureSummary: (leader, isr, watermark) => (
     `${leader === null ? "No leader" : `Leader: node ${leader}`}. In sync: ${nodes(isr)}. High watermark: ${watermark}.`
   ),
@@ -383,7 +399,8 @@ export default {
       : step.silent.length
       ? `${capital(records(step))} ${isOne(step) ? "waits" : "wait"}: ${nodes(step.silent)} `
         + `${step.silent.length === 1 ? "is still counted as in sync, but does" : "are still counted as in sync, but do"} not respond.`
-      : `Node ${step.node} has ${records(step)} on its disk. One copy is not enough, so the leader does not respond yet.`
+      : `Node ${step.node} has ${records(step)} on its disk.`
+        + (step.hasFollowers ? " One copy is not enough, so the leader does not respond yet." : "")
   ),
   "step.replicate": (step) => `Node ${step.node} has fetched ${records(step)} from the leader, and has a copy on its disk.`,
   "step.commit": (step) => (
@@ -396,8 +413,10 @@ export default {
       ? `The producer gets its response: record ${step.from} is acknowledged. Now consumers can read it.`
       : `The producers get their responses: ${records(step)} are acknowledged. Now consumers can read them.`
   ),
-  "step.stop": ({ node, isLeader, voters }) => (
-    isLeader && !voters.areEnough
+  "step.stop": ({ node, isLeader, hasFollowers, voters }) => (
+    !hasFollowers
+      ? `Node ${node} does not respond any more. It has the only copy, so the partition waits for it.`
+      : isLeader && !voters.areEnough
       ? `Node ${node}, the leader, does not respond any more. More than half of the nodes must agree on a new leader, `
         + `but only ${voters.running} of ${voters.total} ${voters.running === 1 ? "runs" : "run"}. Start another one.`
       : isLeader
@@ -407,8 +426,8 @@ export default {
   "step.start": ({ node, hasMissed }) => (
     `Node ${node} runs again.${hasMissed ? " It fetches the records that it has missed." : ""}`
   ),
-  "step.cut": ({ nodes: ids }) => `The link between ${nodes(ids)} is cut: they do not reach each other.`,
-  "step.restore": ({ nodes: ids }) => `${capital(nodes(ids))} reach each other again.`,
+  "step.cut": ({ nodes: ids }) => `The link between ${nodes(ids)} is cut: they cannot reach each other.`,
+  "step.restore": ({ nodes: ids }) => `${capital(nodes(ids))} can reach each other again.`,
   "step.abandon": (step) => (
     `${capital(records(step))} ${isOne(step) ? "was" : "were"} only on ${nodes(step.nodes)}. `
     + (step.isEarly
@@ -435,7 +454,7 @@ export default {
   "try.why": "Why",
   "try.failover": "The leader fails",
   "try.failover.do": "Click “Keep writing”, then “Kill” in the row of the leader.",
-  "try.failover.watch": "Another node becomes leader, and the page looks for all acknowledged records.",
+  "try.failover.watch": "Another node becomes leader, and the page checks that all acknowledged records are still there.",
   "try.early": "A response comes too early",
   "try.early.do":
     "This button freezes the followers, and writes a record with acks=1, so that the leader responds without waiting for "
@@ -453,6 +472,12 @@ export default {
     `A record is safe when all in-sync replicas have it, and these are now ${nodes(isr)}. `
     + "If fewer are left than the topic needs (its config min.insync.replicas), the leader refuses new records."
   ),
+
+  oneCopy: "This partition has one copy",
+  oneCopyText: (node) => (
+    `Only node ${node} stores its records. While that node is down, they cannot be read or written. If its disk breaks, they are lost.`
+  ),
+  oneCopyHint: "To watch replication, start three nodes with “minikafka cluster --ui”, and open a topic with three replicas.",
 
   why: "Why no record is lost when the leader fails",
   why1: "The producer waits for the copies.",

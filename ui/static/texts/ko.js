@@ -34,6 +34,7 @@ export default {
   previous: "이전",
   next: "다음",
   pages: "페이지",
+  sortBy: "정렬",
   range: (first, last, total) => `${total}개 중 ${first}–${last}`,
   nothingFound: "검색 결과가 없습니다.",
   nothingYet: "아직 아무것도 없습니다.",
@@ -71,7 +72,7 @@ export default {
   start: "시작",
   nodeIs: (id, state) => `노드 ${id}: ${state}`,
   missingVote: (id) =>
-    `노드 ${id}: 데이터 디렉터리가 새것이어서 투표권이 없습니다. 메타데이터를 따라잡고 모든 노드가 0.3.0 이상으로 실행되면 투표권을 되찾습니다`,
+    `노드 ${id}: 데이터 디렉터리가 새것이어서 컨트롤러 선거의 투표권이 없습니다. 메타데이터를 따라잡고 모든 노드가 0.3.0 이상으로 실행되면 투표권을 되찾습니다`,
   noController: "현재 컨트롤러가 없습니다. 투표자의 과반수가 컨트롤러를 선출할 때까지 토픽을 바꾸거나 새 리더를 선출할 수 없습니다",
   linkIsCut: (from, to) => `노드 ${withParticle(from, "과/와")} ${subject(to)} 서로 통신하지 못합니다`,
   addNode: "노드 추가",
@@ -90,9 +91,12 @@ export default {
   clusterLine: (address, id) => `연결된 주소 ${address} · 클러스터 ID ${id}`,
   readOnly: "읽기 전용: 변경하려면 명령이 출력한 URL로 여세요",
   liveInvitation: "레코드가 유실되지 않는 이유",
-  liveInvitationText:
-    "레코드가 프로듀서에서 모든 복제본까지 가는 과정을 한 단계씩 따라가 보세요. 그런 다음 리더를 강제 종료하고, "
-    + "다른 노드가 이어받는 모습을 살펴보세요.",
+  liveInvitationText: (canKill) => (
+    "레코드가 프로듀서에서 모든 복제본까지 가는 과정을 한 단계씩 따라가 보세요."
+    + (canKill ? " 그런 다음 리더를 강제 종료하고, 다른 노드가 이어받는 모습을 살펴보세요." : "")
+  ),
+  singleInvitation: "레코드가 저장되는 과정",
+  singleInvitationText: "레코드가 프로듀서에서 디스크를 거쳐 컨슈머까지 가는 과정을 한 단계씩 따라가 보세요.",
   liveOpen: "실시간 그림 열기",
 
   // Configs
@@ -150,7 +154,7 @@ export default {
   waiting: "새 레코드를 기다리는 중 …",
   tailing: "새 레코드는 맨 위에 표시됩니다.",
   skipped: (skipped) => (
-    `너무 빨라서 모두 표시할 수 없습니다. 레코드 ${format(skipped)}개를 건너뛰었습니다. 다른 위치를 고르면 모두 볼 수 있습니다.`
+    `너무 빨라서 모두 표시할 수 없습니다. 레코드 ${format(skipped)}개를 건너뛰었습니다. “표시할 위치”에서 다른 항목을 고르면 모두 볼 수 있습니다.`
   ),
   noCopy: "값 없음",
   tombstone: "값 없음: 키를 삭제합니다",
@@ -174,7 +178,7 @@ export default {
 
   // Queues
   queues: "큐",
-  queuesLead: "태스크 큐와, 토픽을 읽는 그룹입니다. 작업은 끝날 때까지 대기 중으로 셉니다.",
+  queuesLead: "태스크 큐와 그 밖의 토픽을 읽는 컨슈머 그룹입니다. “대기”에는 실행 중인 작업도 포함됩니다.",
   taskQueue: "태스크 큐",
   queueGroup: "그룹",
   "jobs.waiting": "대기",
@@ -186,10 +190,17 @@ export default {
   deadLetterTopics: "데드 레터 토픽",
   "jobsTitle.waiting": "대기 중인 작업",
   "jobsTitle.delayed": "지연 작업",
-  waitingJobsLead: "파티션마다 끝나지 않은 작업 중 가장 오래된 것입니다.",
-  delayedJobsLead: (shown, all) => `아직 토픽에 들어가지 않은 작업입니다.${all > shown ? ` ${format(all)}개 중 ${format(shown)}개를 표시합니다.` : ""}`,
-  waitingSince: "대기 시작",
-  due: "예정 시각",
+  waitingJobsLead: "실행을 기다리거나 실행 중인 작업의 일부입니다. 파티션마다 가장 오래된 작업 하나를 표시합니다.",
+  delayedJobsLead: (shown, all) => (
+    `나중에 실행하도록 예약되었거나 재시도를 기다리는 작업입니다.${all > shown ? ` ${format(all)}개 중 ${format(shown)}개를 표시합니다.` : ""}`
+  ),
+  "timeTitle.since": "대기 시작",
+  "timeTitle.due": "예정 시각",
+  "timeTitle.ended": "종료 시각",
+  "timeOf.since": (time) => `${time}부터`,
+  "timeOf.due": (time) => `${time} 예정`,
+  "timeOf.ended": (time) => `${time} 종료`,
+  failedAt: "실패 시각",
   task: "태스크",
   arguments: "인수",
   "span.seconds": (value) => `${value}초`,
@@ -201,13 +212,16 @@ export default {
   "jobs.cancelled": "취소됨",
   "jobs.done": "완료",
   "jobsTitle.dead": "데드 레터 작업",
-  deadJobsLead: (shown) => `최종적으로 실패한 작업입니다.${shown ? ` 처음 ${format(shown)}개만 표시합니다. 다른 작업은 검색해 보세요.` : ""}`,
+  deadJobsLead: (shown) => (
+    "최종적으로 실패한 작업입니다. 직접 재시도해야 다시 실행됩니다."
+    + (shown ? ` 처음 ${format(shown)}개만 표시합니다. 다른 작업은 검색해 보세요.` : "")
+  ),
   jobAction: "조치",
   jobDuration: "실행 시간",
   "job.retry": "작업 재시도",
   "job.cancel": "작업 취소",
   keepJob: "돌아가기",
-  cancelQuestion: (task, id) => `${task} 태스크의 ${id} 작업을 취소할까요? 되돌릴 수 없습니다. 이미 실행 중인 호출은 중단되지 않습니다.`,
+  cancelQuestion: (task, id) => `${task} 태스크의 ${id} 작업을 취소할까요? 되돌릴 수 없습니다. 이미 실행 중인 작업은 중단되지 않습니다.`,
   pauseQueue: "큐 일시 정지",
   resumeQueue: "큐 재개",
   pauseQuestion: (name) => `${name} 큐를 일시 정지할까요? 실행 중인 작업은 끝까지 실행되고, 나머지는 대기합니다.`,
@@ -217,7 +231,7 @@ export default {
   queueIsPaused: (name, until) => `${name} 큐는 ${until ?? "재개할 때"}까지 일시 정지 상태입니다`,
   queueHasOutage: (name, workers) => `태스크가 ${name} 큐의 워커 ${format(workers)}개를 일시 정지했습니다`,
   queueHasOldWorkers: (name, workers) => (
-    `${name} 큐에 버전이 0.5.0 이하인 워커가 ${format(workers)}개 있습니다. 이런 워커는 일시 정지, 취소, 개별 재시도를 무시합니다`
+    `${name} 큐에 버전이 0.5.0 이하인 워커가 ${format(workers)}개 있습니다. 이런 워커는 일시 정지, 취소, “작업 재시도” 버튼을 무시합니다`
   ),
   findJobs: "작업 찾기",
   jobSearchText: "인수, 오류 또는 ID",
@@ -226,20 +240,20 @@ export default {
   jobAttempts: "시도 횟수",
   lastError: "마지막 오류",
   traceback: "트레이스백",
-  retryNow: "지금 재시도",
+  retryNow: "재시도 바로 실행",
   schedules: "스케줄",
   timing: "주기",
   lastTick: "마지막 실행 시각",
   nextTick: "다음 실행 시각",
-  noJobFound: "일치하는 작업이 없습니다. 끝난 작업은 keep_done을 설정한 큐에서만 검색되고, 아직 아웃박스에서 기다리는 작업은 검색되지 않습니다.",
-  waitingMayRun: "대기로 표시된 작업은 실행 중이거나 방금 끝났을 수도 있습니다. 클러스터는 이를 구분해 알려 주지 않습니다.",
+  noJobFound: "일치하는 작업이 없습니다. 끝난 작업은 keep_done을 설정한 큐에서만 검색되고, 아직 아웃박스(데이터베이스의 테이블)에 있는 작업은 검색되지 않습니다.",
+  waitingMayRun: "대기로 표시된 작업은 이미 실행 중이거나 방금 끝났을 수도 있습니다.",
   moreJobs: (shown) => `처음 ${format(shown)}개만 표시합니다. 다른 작업을 보려면 검색 조건을 좁히세요.`,
-  tickNotSent: (due) => `${due} (보낸 워커가 없습니다)`,
+  tickNotSent: "기한 지남: 작업을 큐에 넣은 워커가 없습니다",
   queueHasFailingJobs: (name, jobs, task) => `${name} 큐에서 ${task} 태스크의 작업 ${format(jobs)}개가 실패하고 있습니다`,
   queueNeedsWorker: (name) => `${name} 큐에 실행할 작업이 있지만 워커가 없습니다`,
   queueHasDeadLetters: (name, letters) => `${name} 큐에 최근 24시간 동안 생긴 데드 레터가 ${format(letters)}개 있습니다`,
   queueHasParkedJobs: (name, jobs) => (
-    `${name} 큐에 옮기지 못한 지연 작업이 ${format(jobs)}개 있습니다. 이유는 워커의 로그에 있습니다`
+    `${name} 큐에 예정 시각이 되었지만 워커가 큐에 넣지 못해 보류된 작업이 ${format(jobs)}개 있습니다. 이유는 워커의 로그에 있습니다`
   ),
   moreQueueWarnings: (more) => `큐에 대한 경고가 ${format(more)}개 더 있습니다`,
   queuesUnknown: "큐의 상태를 읽을 수 없습니다",
@@ -252,10 +266,10 @@ export default {
   ),
   purgeOtherGroups: (groups) => `이 토픽을 쓰는 다른 그룹도 레코드를 잃습니다: ${groups}.`,
   purgeSparesFetched: "워커가 이미 작업 수천 개를 가져왔을 수 있습니다. 워커를 다시 시작하지 않으면 그 작업은 실행됩니다.",
-  purgeEndangersLetters: "원본 레코드를 가리키기만 하는 데드 레터는 그 뒤에 다시 보낼 수 없습니다.",
+  purgeEndangersLetters: "삭제한 뒤에는 원본 레코드의 사본 없이 저장된 데드 레터를 다시 보낼 수 없습니다.",
 
   // Groups
-  internalGroups: "지연 작업을 옮기는 그룹 보기",
+  internalGroups: "지연 작업용 내부 그룹도 표시",
   topicGroupsLead: "이 토픽에 오프셋이 있는 그룹과, 각 그룹의 이 토픽에 대한 랙입니다.",
   groupsLead: "그룹 ID가 같은 컨슈머는 토픽의 레코드를 나누어 읽습니다.",
   type: "유형",
@@ -286,7 +300,7 @@ export default {
   "run.finished": "처리 끝남",
   "run.open": (lag) => (lag === null ? "미처리 레코드 있음" : `미처리 ${format(lag)}개`),
   "run.acquired": (member, delivery) => `${member} 처리 중${delivery > 1 ? `, ${delivery}번째 전달` : ""}`,
-  "run.back": (deliveries) => `${deliveries}번 전달 후 돌아옴`,
+  "run.back": (deliveries) => `${deliveries}번 전달 후 재전달 대기`,
   "run.acknowledged": "수락됨",
   "run.archiving": "데드 레터 기록 대기 중",
   "run.archived": "포기했거나 건너뜀",
@@ -333,7 +347,7 @@ export default {
 
   // The live picture
   liveLead:
-    "토픽은 파티션으로 나뉩니다. 파티션은 레코드의 목록이며, 여러 노드에 그 사본인 복제본이 있습니다. 프로듀서는 그중 하나인 리더에 "
+    "토픽은 파티션으로 나뉩니다. 파티션은 레코드의 목록이며, 여러 노드에 그 사본인 복제본을 둘 수 있습니다. 프로듀서는 그중 하나인 리더에 "
     + "쓰고, 나머지 복제본인 팔로워는 리더에게서 가져옵니다. 리더를 계속 따라잡고 있으면 동기화된 복제본입니다. 상자는 "
     + "레코드이고, 숫자는 오프셋입니다. 디스크에 기록되기 전에는 테두리가 점선입니다.",
   noTopics: "아직 토픽이 없습니다.",
@@ -360,7 +374,7 @@ export default {
   writeSteadily: "계속 쓰기",
   stopWriting: "쓰기 중지",
   sampled: "변화가 너무 많아 몇 단계를 합쳤습니다",
-  notDetailed: "이 클러스터는 하이 워터마크만 알려 줍니다. 그 이전 단계는 복제 규칙에 따라 그린 것입니다.",
+  notDetailed: "이 클러스터는 하이 워터마크만 알려 줍니다. 나머지 단계는 복제 규칙으로 추정한 것입니다.",
   pictureSummary: (leader, isr, watermark) => (
     `${leader === null ? "리더 없음" : `리더: 노드 ${leader}`}. 동기화된 복제본: ${nodes(isr)}. 하이 워터마크: ${watermark}.`
   ),
@@ -376,7 +390,8 @@ export default {
       ? `노드 ${subject(step.node)} ${records(step)}를 디스크에 기록했습니다. acks=1이면 이 사본 하나로 충분하므로 프로듀서가 확인 응답을 받습니다.`
       : step.silent.length
       ? `${records(step)}는 기다립니다. ${topic(nodes(step.silent))} 아직 동기화된 복제본으로 간주되지만 응답하지 않습니다.`
-      : `노드 ${subject(step.node)} ${records(step)}를 디스크에 기록했습니다. 사본 하나로는 부족하므로 리더는 아직 응답하지 않습니다.`
+      : `노드 ${subject(step.node)} ${records(step)}를 디스크에 기록했습니다.`
+        + (step.hasFollowers ? " 사본 하나로는 부족하므로 리더는 아직 응답하지 않습니다." : "")
   ),
   "step.replicate": (step) => `노드 ${subject(step.node)} 리더에게서 ${records(step)}를 가져와 디스크에 기록했습니다.`,
   "step.commit": (step) => (
@@ -385,8 +400,10 @@ export default {
   "step.deliver": (step) => (
     step.isEarly ? `이제 컨슈머가 ${records(step)}를 읽을 수 있습니다.` : `프로듀서가 ${records(step)}의 확인 응답을 받았습니다. 이제 컨슈머가 읽을 수 있습니다.`
   ),
-  "step.stop": ({ node, isLeader, voters }) => (
-    isLeader && !voters.areEnough
+  "step.stop": ({ node, isLeader, hasFollowers, voters }) => (
+    !hasFollowers
+      ? `노드 ${subject(node)} 더 이상 응답하지 않습니다. 사본이 이 노드에만 있으므로 파티션은 노드가 돌아오기를 기다립니다.`
+      : isLeader && !voters.areEnough
       ? `리더인 노드 ${subject(node)} 더 이상 응답하지 않습니다. 새 리더를 뽑으려면 노드의 과반수가 동의해야 하는데, `
         + `${voters.total}개 중 ${voters.running}개만 실행 중입니다. 노드를 하나 더 시작하세요.`
       : isLeader
@@ -442,6 +459,12 @@ export default {
     `동기화된 복제본에 모두 있는 레코드는 안전합니다. 현재 그 복제본은 ${nodes(isr)}입니다. `
     + "토픽에 필요한 수(설정 min.insync.replicas)보다 적게 남으면 리더는 새 레코드를 거부합니다."
   ),
+
+  oneCopy: "이 파티션은 사본이 하나뿐입니다",
+  oneCopyText: (node) => (
+    `레코드는 노드 ${node}에만 저장됩니다. 이 노드가 멈춘 동안에는 읽거나 쓸 수 없고, 디스크가 고장 나면 레코드가 유실됩니다.`
+  ),
+  oneCopyHint: "복제 과정을 보려면 “minikafka cluster --ui”로 노드 세 개를 시작하고, 복제본이 세 개인 토픽을 여세요.",
 
   why: "리더에 장애가 발생해도 레코드가 유실되지 않는 이유",
   why1: "프로듀서는 사본이 만들어질 때까지 기다립니다.",

@@ -3,7 +3,7 @@
 import { path, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { Table, ask, report, sentence } from "../parts.js";
+import { Table, ask, report, sentence, wrappable } from "../parts.js";
 
 /** Return a function that makes the table of such rows as /api/configs returns; null stands for a denial. */
 export function configTable(kind, name, app) {
@@ -12,7 +12,7 @@ export function configTable(kind, name, app) {
       title: "name",
       value: (row) => row.name,
       cell: (row) => h("details", null,
-        h("summary", null, h("code", null, row.name)),
+        h("summary", null, h("code", null, wrappable(row.name))),
         h("p", { lang: "en" }, row.documentation ?? t("noDocumentation"))),
     },
     {

@@ -4,7 +4,7 @@ import { path, poll, send } from "../api.js";
 import { h } from "../dom.js";
 import { groupState, groupType, isFull, ownersOf, progress } from "../groups.js";
 import { number, t } from "../language.js";
-import { Table, ask, chapterLink, checkbox, confirm, facts, numberColumn, report, state } from "../parts.js";
+import { Table, ask, chapterLink, checkbox, confirm, facts, nameLink, numberColumn, report, state, wrappable } from "../parts.js";
 import { configTable } from "./configs.js";
 
 const CHAPTERS = { classic: 7, consumer: 7, share: 13 };
@@ -15,11 +15,7 @@ const MAX_WINDOWS = 10;
 /** Return a function that shows groups with their type, state and lag. */
 export function groupTable(app) {
   const table = new Table([
-    {
-      title: "name",
-      value: (row) => row.group_id,
-      cell: (row) => h("a", { href: path`#/groups/${row.group_id}` }, row.group_id),
-    },
+    { title: "name", value: (row) => row.group_id, cell: (row) => nameLink("groups", row.group_id) },
     { title: "type", value: (row) => row.type, cell: (row) => groupType(row.type) },
     { title: "state", value: (row) => row.state, cell: (row) => groupState(row.state) },
     numberColumn("lagOfGroup", "lag"),
@@ -79,11 +75,7 @@ export class GroupView {
     this.title = id;
     this.#configs = configTable("group", id, app);
     const table = (...columns) => new Table([
-      {
-        title: "partition",
-        value: nameOf,
-        cell: (row) => h("a", { href: path`#/topics/${row.topic}` }, nameOf(row)),
-      },
+      { title: "partition", value: nameOf, cell: (row) => nameLink("topics", row.topic, nameOf(row)) },
       ...columns,
       numberColumn("end", "end", { isMinor: true }),
       numberColumn("lag", "lag"),
@@ -120,7 +112,7 @@ export class GroupView {
     return [
       h("p", { class: "path" }, h("a", { href: "#/groups" }, t("groups"))),
       h("div", { class: "title" },
-        h("h1", null, this.#id),
+        h("h1", null, wrappable(this.#id)),
         mayChange && h("div", { class: "buttons" },
           h("button", { onclick: () => this.#reset() }, t("resetOffsets")),
           h("button", { onclick: () => this.#delete() }, t("delete")))),

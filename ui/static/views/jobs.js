@@ -3,7 +3,7 @@
 import { listen, path } from "../api.js";
 import { h } from "../dom.js";
 import { number, t, time } from "../language.js";
-import { Table, facts, select, sentence, state } from "../parts.js";
+import { Table, facts, select, sentence, state, wrappable } from "../parts.js";
 
 const STATES = ["retrying", "dead", "parked", "waiting", "delayed", "cancelled", "done"];
 const MAX_CELL_CHARACTERS = 200;
@@ -26,11 +26,11 @@ export class JobSearch {
     this.#groupId = groupId;
     this.#redraw = redraw;
     this.#table = new Table([
-      { title: "state", value: (job) => job.state, cell: stateOf },
-      { title: "task", value: (job) => job.task ?? "", cell: (job) => jobButton(job, () => this.open(job)) },
-      { title: "arguments", cell: (job) => h("code", null, cut(job.arguments)) },
-      { title: "time", isMinor: true, value: (job) => job.time_ms, cell: (job) => second(job.time_ms) },
-      { title: "lastError", isMinor: true, cell: (job) => cut(job.error) || "–" },
+      { title: "state", kind: "tight", value: (job) => job.state, cell: stateOf },
+      { title: "time", kind: "tight", value: (job) => job.time_ms, cell: explainedTime },
+      taskColumn((job) => this.open(job)),
+      argumentsColumn(),
+      errorColumn(),
     ], redraw);
   }
 
@@ -109,11 +109,11 @@ export class DeadJobs {
     this.#groupId = groupId;
     this.#redraw = redraw;
     this.#table = new Table([
-      { title: "time", isMinor: true, value: (job) => job.time_ms, cell: (job) => second(job.time_ms) },
-      { title: "task", value: (job) => job.task ?? "", cell: (job) => jobButton(job, () => open(job)) },
-      { title: "arguments", cell: (job) => h("code", null, cut(job.arguments)) },
-      { title: "lastError", isMinor: true, cell: (job) => cut(job.error) || "–" },
-      { title: "jobAction", cell: (job) => buttonsOf(job) || "–" },
+      timeColumn("failedAt"),
+      taskColumn(open),
+      argumentsColumn(),
+      errorColumn(),
+      { title: "jobAction", kind: "tight actions", cell: buttonsOf },
     ], redraw);
   }
 
@@ -147,9 +147,26 @@ export class DeadJobs {
   }
 }
 
-/** The task of a job, as a button that shows the job. */
-export function jobButton(job, onclick) {
-  return h("button", { class: "plain opens", onclick }, cut(job.task ?? `${job.topic}-${job.partition}`));
+/** A column with the time in a field of the row. */
+export function timeColumn(title, field = "time_ms") {
+  return { title, kind: "tight labelled", value: (row) => row[field], cell: (row) => second(row[field]) };
+}
+
+/** A column with the task of each job, as a button that calls `open` with the job if `canOpen` allows it. */
+export function taskColumn(open, canOpen = () => true) {
+  const button = (job) => h("button", { class: "plain opens", onclick: () => open(job) },
+    wrappable(cut(job.task ?? `${job.topic}-${job.partition}`)));
+  return { title: "task", kind: "name", value: (job) => job.task ?? "", cell: (job) => canOpen(job) && button(job) };
+}
+
+/** A column with the arguments of each job. */
+export function argumentsColumn(title = "arguments") {
+  return { title, kind: "arguments labelled", cell: (job) => h("code", null, wrappable(cut(job.arguments))) };
+}
+
+/** A column with the last error of each job, or with what `cell` makes of it. */
+export function errorColumn(cell = (job) => Boolean(job.error) && wrappable(cut(job.error))) {
+  return { title: "lastError", kind: "failure", cell };
 }
 
 /** Bring the place into view at which a single job appears. */
@@ -167,23 +184,36 @@ function search(groupId, query, onEvent) {
   return listen(() => url, { search: onEvent });
 }
 
+/** What the time of a job means: "ended", "since" or "due"; null if it is cancelled, but still stored. */
+function timeMeaning(job) {
+  if (job.state === "dead" || job.duration_ms !== null) return "ended";
+  if (job.state === "cancelled") return null;
+  return job.state === "waiting" ? "since" : "due";
+}
+
+/** The results of a search have jobs in all states, so each row says what its time means. */
+function explainedTime(job) {
+  const meaning = timeMeaning(job);
+  return meaning && t(`timeOf.${meaning}`, second(job.time_ms));
+}
+
 function details(job, buttons) {
-  const hasEnded = job.state === "dead" || job.duration_ms !== null;
-  const timeTitle = { waiting: "waitingSince", cancelled: "time" }[job.state] ?? (hasEnded ? "time" : "due");
-  const texts = [["arguments", job.arguments], ["lastError", job.error], ["traceback", job.traceback]];
+  const meaning = timeMeaning(job);
+  const texts = (...pairs) => h("dl", { class: "record" }, pairs.map(([name, text]) => text !== "" && [
+    h("dt", null, t(name)), h("dd", null, h("pre", { class: name, tabindex: 0 }, wrappable(text))),
+  ]));
   return h("article", { key: "job", class: "job" },
     facts(
       [t("state"), stateOf(job)],
-      [t("task"), job.task ?? "–"],
-      ...job.state === "cancelled" ? [] : [[t(hasEnded ? "jobAttempts" : "nextAttempt"), number(job.attempt)]],
-      [t(timeTitle), second(job.time_ms)],
+      [t("task"), wrappable(job.task ?? "–")],
+      ...job.state === "cancelled" ? [] : [[t(meaning === "ended" ? "jobAttempts" : "nextAttempt"), number(job.attempt)]],
+      ...meaning ? [[t(`timeTitle.${meaning}`), second(job.time_ms)]] : [],
       ...job.state === "done" ? [[t("jobDuration"), `${number(Math.round(job.duration_ms))} ms`]] : [],
       [t("jobId"), h("code", null, job.job_id ?? "–")],
     ),
+    texts(["arguments", job.arguments], ["lastError", job.error]),
     buttons,
-    h("dl", { class: "record" }, texts.map(([name, text]) => text !== "" && [
-      h("dt", null, t(name)), h("dd", null, h("pre", { tabindex: 0 }, text)),
-    ])));
+    texts(["traceback", job.traceback]));
 }
 
 function stateOf(job) {

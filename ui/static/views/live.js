@@ -203,7 +203,8 @@ export class LiveView {
     // The response may come after the step. Once it was early, it stays so, even if the record is lost.
     if (this.#ledger.hasEarly({ from, to })) values.isEarly ??= true;
     if (kind === "stop") values.voters ??= countVoters(this.#app.cluster);
-    return t(`step.${kind}`, { canWrite: this.#app.cluster?.can_write ?? true, ...values });
+    const canWrite = this.#app.cluster?.can_write ?? true;
+    return t(`step.${kind}`, { canWrite, hasFollowers: state.replicas.length > 1, ...values });
   }
 
   #controls() {

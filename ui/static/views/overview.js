@@ -41,6 +41,7 @@ export class OverviewView {
     const { cluster } = this.#app;
     if (!cluster) return [h("h1", null, t("overview")), h("p", { class: "quiet" }, t("loading"))];
     const problems = problemsOf(cluster);
+    const isSingle = cluster.nodes.length === 1;
     return [
       h("h1", null, t("overview")),
       h("p", { class: "lead" }, t("overviewLead", cluster.nodes.length)),
@@ -57,8 +58,8 @@ export class OverviewView {
         h("div", { class: "cards" }, cluster.nodes.map((node) => this.#card(node, cluster))),
         canControl(cluster) && allLinks(this.#app)),
       h("section", { class: "invitation" },
-        h("h2", null, t("liveInvitation")),
-        h("p", null, t("liveInvitationText")),
+        h("h2", null, t(isSingle ? "singleInvitation" : "liveInvitation")),
+        h("p", null, isSingle ? t("singleInvitationText") : t("liveInvitationText", canControl(cluster))),
         h("p", null, h("a", { class: "button main", href: "#/live" }, t("liveOpen")))),
       h("p", { class: "quiet small" }, t("clusterLine", cluster.name, cluster.cluster_id ?? "–"),
         !cluster.can_write && [" · ", t("readOnly")]),

@@ -4,8 +4,8 @@ import { path, poll, send } from "../api.js";
 import { h } from "../dom.js";
 import { groupType } from "../groups.js";
 import { duration, number, t } from "../language.js";
-import { Table, ask, confirm, facts, numberColumn, report, state } from "../parts.js";
-import { DeadJobs, JobSearch, jobButton, scrollToSearch, second } from "./jobs.js";
+import { Table, ask, confirm, facts, nameLink, numberColumn, report, state, wrappable } from "../parts.js";
+import { DeadJobs, JobSearch, argumentsColumn, errorColumn, scrollToSearch, second, taskColumn, timeColumn } from "./jobs.js";
 
 const KINDS = ["waiting", "delayed", "dead"];
 const PAUSE_MINUTES = [10, 60, 480];
@@ -27,7 +27,7 @@ export function queueWarnings(queue) {
 
 /** Return a link to the page of a queue. */
 export function queueLink(queue, text = queue.name) {
-  return h("a", { href: path`#/queues/${queue.group_id}` }, text);
+  return nameLink("queues", queue.group_id, text);
 }
 
 /** All queues. */
@@ -62,7 +62,9 @@ export class QueuesView {
     return [
       h("h1", null, t("queues")),
       h("p", { class: "lead" }, t("queuesLead")),
-      this.#rows ? this.#table.render(this.#rows, (row) => row.group_id) : h("p", { class: "quiet" }, t("loading")),
+      this.#rows
+        ? h("div", { class: "names queues" }, this.#table.render(this.#rows, (row) => row.group_id))
+        : h("p", { class: "quiet" }, t("loading")),
     ];
   }
 }
@@ -89,11 +91,11 @@ export class QueueView {
     this.#search = new JobSearch(id, app.redraw, buttonsOf);
     this.#dead = new DeadJobs(id, app.redraw, (job) => this.#search.open(job), buttonsOf);
     this.#schedules = new Table([
-      { title: "name", value: (row) => row.name, cell: (row) => row.name },
-      { title: "task", isMinor: true, cell: (row) => row.task },
-      { title: "timing", isMinor: true, cell: (row) => h("code", null, row.timing) },
-      { title: "lastTick", value: (row) => row.last_tick_ms, cell: (row) => second(row.last_tick_ms) },
-      { title: "nextTick", value: (row) => row.next_tick_ms, cell: nextTick },
+      { title: "name", kind: "name", value: (row) => row.name, cell: (row) => wrappable(row.name) },
+      { title: "task", kind: "labelled", cell: (row) => wrappable(row.task) },
+      { title: "timing", kind: "arguments labelled", cell: (row) => h("code", null, row.timing) },
+      timeColumn("lastTick", "last_tick_ms"),
+      { ...timeColumn("nextTick", "next_tick_ms"), cell: nextTick },
     ], app.redraw, (row) => row.name);
   }
 
@@ -104,7 +106,7 @@ export class QueueView {
 
   async load() {
     this.#queue = await poll(path`/api/queues/${this.#id}`);
-    this.#tables ??= { waiting: this.#jobTable("waitingSince"), delayed: this.#jobTable("due") };
+    this.#tables ??= { waiting: this.#jobTable("timeTitle.since"), delayed: this.#jobTable("timeTitle.due") };
     this.#dead.update(this.#queue.dead ?? 0);
     return this.#queue;
   }
@@ -113,7 +115,7 @@ export class QueueView {
     const queue = this.#queue;
     return [
       h("p", { class: "path" }, h("a", { href: "#/queues" }, t("queues"))),
-      h("h1", null, this.title),
+      h("h1", null, wrappable(this.title)),
       queue ? this.#content(queue) : h("p", { class: "quiet" }, t("loading")),
     ];
   }
@@ -127,7 +129,7 @@ export class QueueView {
       this.#tables[kind].render(rows, () => undefined));
     return [
       warnings.length > 0 && h("section", { key: "warnings", class: "health" },
-        warnings.map((each) => h("p", null, state("warning", each)))),
+        warnings.map((each) => h("p", null, state("warning", wrappable(each))))),
       facts(
         [t("jobs.waiting"), number(queue.waiting)],
         [t("oldestJob"), duration(queue.oldest_age_ms)],
@@ -140,7 +142,7 @@ export class QueueView {
       h("div", { class: "places" }, facts(
         [t("topics"), topicLinks(queue.topics)],
         [t("queueGroup"), queue.group_type
-          ? [h("a", { href: path`#/groups/${queue.group_id}` }, queue.group_id), ` (${groupType(queue.group_type)})`]
+          ? [nameLink("groups", queue.group_id), ` (${groupType(queue.group_type)})`]
           : "–"],
         [t("deadLetterTopics"), topicLinks(queue.dead_letter_topics)],
       )),
@@ -168,12 +170,13 @@ export class QueueView {
   #jobTable(timeTitle) {
     const isOfTasks = this.#queue.is_task_queue;
     return new Table([
-      { title: timeTitle, value: (row) => row.time_ms, cell: (row) => second(row.time_ms) },
-      isOfTasks
-        ? { title: "task", value: (row) => row.task ?? "", cell: (row) => (row.job_id ? jobButton(row, () => this.#open(row)) : "–") }
-        : { title: "partition", isMinor: true, cell: (row) => `${row.topic}-${row.partition}` },
-      { title: isOfTasks ? "arguments" : "value", cell: (row) => h("code", null, row.arguments) },
-      ...isOfTasks ? [{ title: "lastError", isMinor: true, cell: lastError }] : [],
+      timeColumn(timeTitle),
+      ...isOfTasks
+        ? [taskColumn((job) => this.#open(job), (job) => Boolean(job.job_id)), argumentsColumn(), errorColumn(lastError)]
+        : [
+          { title: "partition", kind: "name", cell: (row) => wrappable(`${row.topic}-${row.partition}`) },
+          { ...argumentsColumn("value"), kind: "labelled" },
+        ],
     ], this.#app.redraw, (row) => `${row.task ?? ""} ${row.arguments}`);
   }
 
@@ -257,12 +260,12 @@ function retrying(queue) {
 }
 
 function lastError(job) {
-  return job.is_retry ? state("warning", job.error || t("jobs.retrying")) : "–";
+  return job.is_retry && state("warning", wrappable(job.error || t("jobs.retrying")));
 }
 
 function nextTick(schedule) {
   const text = second(schedule.next_tick_ms);
-  return schedule.is_overdue ? state("warning", t("tickNotSent", text)) : text;
+  return schedule.is_overdue ? [text, h("div", { class: "overdue" }, state("warning", t("tickNotSent")))] : text;
 }
 
 function dead(queue) {
@@ -270,5 +273,5 @@ function dead(queue) {
 }
 
 function topicLinks(names) {
-  return names.length ? names.map((name, index) => [index > 0 && ", ", h("a", { href: path`#/topics/${name}` }, name)]) : "–";
+  return names.length ? names.map((name, index) => [index > 0 && ", ", nameLink("topics", name)]) : "–";
 }

@@ -3,7 +3,7 @@
 import { path, poll, send } from "../api.js";
 import { h } from "../dom.js";
 import { number, size, t, time } from "../language.js";
-import { Table, ask, confirm, numberColumn, report, state } from "../parts.js";
+import { Table, ask, confirm, numberColumn, report, state, wrappable } from "../parts.js";
 import { configTable } from "./configs.js";
 import { groupTable } from "./groups.js";
 import { RecordsPart } from "./records.js";
@@ -53,7 +53,7 @@ export class TopicView {
     return [
       h("p", { class: "path" }, h("a", { href: "#/topics" }, t("topics"))),
       h("div", { class: "title" },
-        h("h1", null, this.#name),
+        h("h1", null, wrappable(this.#name)),
         h("div", { class: "buttons" },
           h("a", { class: "button", href: path`#/live/${this.#name}/0` }, t("watch")),
           mayChange && h("button", { onclick: () => this.#produce() }, t("writeRecord")),

@@ -3,7 +3,7 @@
 import { path, poll, send } from "../api.js";
 import { h } from "../dom.js";
 import { size, t } from "../language.js";
-import { Table, ask, checkbox, numberColumn, report, state } from "../parts.js";
+import { Table, ask, checkbox, nameLink, numberColumn, report, state } from "../parts.js";
 
 /** The list of topics, without internal ones unless the reader wants them. */
 export class TopicsView {
@@ -19,11 +19,7 @@ export class TopicsView {
   constructor(app) {
     this.#app = app;
     this.#table = new Table([
-      {
-        title: "name",
-        value: (row) => row.name,
-        cell: (row) => h("a", { href: path`#/topics/${row.name}` }, row.name),
-      },
+      { title: "name", value: (row) => row.name, cell: (row) => nameLink("topics", row.name) },
       {
         title: "state",
         value: (row) => row.under_replicated,
