@@ -4,7 +4,8 @@
     session           registration and heartbeats: if it closes, the broker's session soon expires
     in sync           changes of in-sync replicas
     repair            batches for the holes of the metadata log
-    requests          everything else, which may take longer
+    forwarded         requests of clients, which may take minutes and must not delay a failover
+    requests          everything else, such as reports of faults and log ends
 
 For each node, the last error is kept. A node that waits for a quorum can therefore say why the
 others do not respond.
@@ -19,6 +20,7 @@ from typing import Any, Final, TypeVar
 
 from ...protocol.control import (
     AlterPartition,
+    Forward,
     Heartbeat,
     ReadBatches,
     RegisterBroker,
@@ -50,6 +52,7 @@ PURPOSES: Final[dict[type, str]] = {
     Heartbeat: "session",
     AlterPartition: "in sync",
     ReadBatches: "repair",
+    Forward: "forwarded",
 }
 """Class of a request -> purpose of the connection that sends it; "requests" for all others."""
 FIND_VOTERS_TIMEOUT_MS = 2000

@@ -140,3 +140,27 @@ def test_a_producer_gets_its_id_although_each_reservation_is_slow():
         assert response.error_code == ErrorCode.NONE
 
     ThreeNodes().run(test)
+
+
+def test_a_long_forwarded_request_does_not_keep_a_full_broker_from_handing_over():
+    async def test(nodes: ThreeNodes) -> None:
+        full, other = nodes.others(nodes.controller)
+        await nodes.fill([full.config.node_id, other.config.node_id], min_insync_replicas="1")
+        nodes.controller.set_flush_s(0.2)
+        topics = [
+            api.CreateTopicsRequestTopic(name=f"t{each}", num_partitions=1, replication_factor=1)
+            for each in range(50)
+        ]
+        connection = await Connector().connect(full.host, CLIENT_PORT, timeout_ms=3000)
+        request = api.CreateTopicsRequest(topics=topics)
+        creation = asyncio.ensure_future(
+            connection.request(request, api.CreateTopicsResponse, 120_000, 7)
+        )
+        created = controller_of(nodes.controller).image.topics
+        await nodes.until(lambda: "t0" in created)
+        full.fill_disk(is_full=True, min_bytes=10_000)
+        await nodes.producer.send_and_wait("orders", bytes(20_000))
+        assert "t49" not in created
+        await creation
+
+    ThreeNodes().run(test)
