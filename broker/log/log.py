@@ -43,7 +43,7 @@ from ...protocol.lazy_dataclass import dataclass
 from ...protocol.markers import Marker
 from . import time_lookup
 from .aborted import AbortedTransactions
-from .files import CorruptLog, DiskFull, File, Files, StorageError, StorageFailed
+from .files import TEMPORARY_ENDING, CorruptLog, DiskFull, File, Files, StorageError, StorageFailed
 from .holes import Hole, KnownHole
 from .index import NO_TIMESTAMP
 from .recovery import BeforeKeeping, Confirmed, load_segments
@@ -755,12 +755,21 @@ class Log:
         """Remove all records and continue at `offset`.
 
         For example, a follower does this when its log ends below the start of its leader's log.
+        If the disk has no room for a new segment, this raises DiskFull and removes nothing.
         """
+        # Its real name may still be in use. Also, log recovery would take the offsets between the
+        # old segments and this one for damage.
+        first = self.create_segment(offset, TEMPORARY_ENDING)
+        old, self._segments = self._segments, [first]
         self._staged.clear()
         self.truncations += 1
-        while self._segments:
-            self._drop(self._segments.pop())
-        self._segments.append(self.create_segment(offset))
+        try:
+            for segment in reversed(old):
+                self._drop(segment)
+            first.rename("")
+            first.activate()
+        except StorageError as error:
+            raise StorageFailed(f"{error}; {self._directory} is left without a segment") from error
         self._files.fsync_directory(self._directory)
         self.log_start_offset = self.recovery_point = offset
         self.written_offset = self.log_end_offset = offset

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from minikafka.broker.config.topic import TopicConfig
-from minikafka.broker.log.files import CorruptLog, DiskFull, StorageError
+from minikafka.broker.log.files import CorruptLog, DiskFull, StorageError, StorageFailed
 from minikafka.broker.replica import deleting, following
 from minikafka.protocol.errors import ErrorCode
 
@@ -206,3 +206,23 @@ def test_no_crash_destroys_a_record(shared: int, way: Way) -> None:
             break
         assert {*world.values(2).values(), *kept_values(world)} == set(VALUES), nth
     assert 10 < nth < 999
+
+
+@pytest.mark.parametrize("kind", ["open", "rename"])
+@pytest.mark.parametrize("start_offset", [0, 100])
+def test_a_restart_on_a_full_disk_leaves_a_log_with_a_segment(start_offset: int, kind: str) -> None:
+    """The checkpointer reads the last segment of every log, whatever has failed."""
+    world = written(shared=6)
+    log, disk = world.partition(2).log, world.brokers[2].disk
+    disk.fault = Fault(kind, 1, ENOSPC, stays=True)
+    with pytest.raises(DiskFull if kind == "open" else StorageFailed):
+        log.restart_at(start_offset)
+    disk.fault = NO_FAULT
+    assert log.segments
+    if kind == "open":
+        assert list(world.values(2).values()) == VALUES
+    world.crash(2, Way.EVERYTHING)
+    world.restart(2)
+    log = world.partition(2).log
+    log.restart_at(start_offset)
+    assert [each.base_offset for each in log.segments] == [start_offset]
