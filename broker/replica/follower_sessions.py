@@ -109,7 +109,8 @@ class FollowerSession:
         """Add, change and remove partitions as the session's next request says.
 
         Each partition that the request lists will be in the response, even without new records.
-        That tells the follower that its log matches the leader's.
+        That tells the follower that its log matches the leader's. A partition whose records do not
+        fit comes in a later response.
         """
         partitions = self.partitions
         for topic in request.topics:

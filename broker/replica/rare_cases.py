@@ -48,7 +48,7 @@ class Elections:
         later records are damaged, the replica reports this position, and not its log end, in an
         election after a crash."""
         self.unverified_batch: BatchHeader | None = None
-        """The last batch of the log after a crash, if it is the only evidence of its leader epoch.
+        """The last batch of the log after a crash, if no checkpoint confirms its leader epoch.
         No checksum covers that field, and a wrong epoch could hide that the log has diverged. So a
         follower first compares this batch with the leader's."""
 

@@ -1419,8 +1419,8 @@ MUTATIONS = (
     ),
     _mutation(
         "damage: a flipped epoch hides a divergence",
-        "broker/replica/fetcher.py",
-        "read_header(records) != last",
+        "broker/replica/following.py",
+        "leaders != own",
         "False",
         "tests/damage/test_offsets.py"
         "::test_a_follower_compares_a_last_batch_that_alone_shows_its_epoch",

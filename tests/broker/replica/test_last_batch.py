@@ -1,0 +1,90 @@
+"""After a crash, a follower compares its last batch with the leader's: its epoch may be wrong."""
+
+from dataclasses import replace
+
+import pytest
+
+from minikafka.broker.log.steps import run_through
+from minikafka.broker.replica.store import PartitionStore
+from minikafka.protocol.batch import _HEADER, read_header
+
+from ...damage.ledger import batches_from
+from ...damage.test_tears import flipped
+from .replica_world import World
+
+
+@pytest.fixture
+def world(monkeypatch) -> World:
+    """All brokers have the record "a" of epoch 0."""
+
+    def open_replicated(store, identity, config):
+        return run_through(store.load(identity, config, is_replicated=True))
+
+    monkeypatch.setattr(PartitionStore, "open", open_replicated)
+    world = World()
+    world.produce(1, b"a")
+    world.fetch(2, 3, rounds=2)
+    return world
+
+
+def elect(world: World, leader: int, epoch: int) -> None:
+    """Give all brokers their roles, whatever the controller would decide."""
+    world.settled()
+    image = replace(world.now, leader=leader, leader_epoch=epoch)
+    for broker in world.brokers.values():
+        if broker.id == leader:
+            broker.partition.lead(image, broker.image.brokers, world.clock.now_ms)
+        else:
+            broker.partition.follow(image)
+
+
+def restart(world: World, broker_id: int, epoch_mask: int = 0) -> None:
+    """Crash a broker, flip bits in the epoch of its last batch, and start it."""
+    path = world.partition(broker_id).log.segments[-1].path("log")
+    world.crash(broker_id)
+    disk = world.brokers[broker_id].disk
+    *others, last = batches_from(disk.tree()[path])
+    disk.overwrite(path, b"".join([*others, flipped(last, 15, epoch_mask)]))
+    world.restart(broker_id)
+
+
+def test_an_epoch_that_is_lowered_to_the_one_before_hides_no_divergence(world: World) -> None:
+    world.produce(1, b"b")
+    world.fetch(3)
+    elect(world, 2, epoch=1)
+    world.produce(2, b"other")
+    restart(world, 2, epoch_mask=0x01)
+    elect(world, 3, epoch=2)
+    world.fetch(2, rounds=3)
+    assert world.values(2) == world.values(3) == {0: b"a", 1: b"b"}
+
+
+def test_a_batch_of_the_leaders_epoch_is_removed_before_the_leader_writes_its_own(
+    world: World,
+) -> None:
+    world.produce(1, b"other")
+    restart(world, 1, epoch_mask=0x01)
+    elect(world, 2, epoch=1)
+    world.fetch(1)
+    world.produce(2, b"b")
+    world.fetch(1, rounds=3)
+    assert world.values(1) == world.values(2) == {0: b"a", 1: b"b"}
+
+
+@pytest.mark.parametrize(
+    "compacted",
+    [{"base_offset": 3}, {"record_count": 1}, {"attributes": 0x40}],
+    ids=["removed", "thinned out", "with a delete horizon"],
+)
+def test_a_last_batch_stays_if_the_leader_has_compacted_it(world: World, compacted) -> None:
+    world.produce(1, b"b", b"c")
+    world.fetch(2, 3, rounds=2)
+    restart(world, 2)
+    elect(world, 1, epoch=0)
+    question = world.ask(2)
+    answer = world.answer(question)
+    header = read_header(answer.records)._replace(**compacted)
+    answer.records = _HEADER.pack(*header)
+    world.hear(question, answer)
+    assert world.values(2) == {0: b"a", 1: b"b", 2: b"c"}
+    assert world.ask(2).partition.fetch_offset == 3
