@@ -522,6 +522,9 @@ class ReportLogEnds:
     """Whether the other replicas have had time to report since this broker's first report."""
     are_torn: bool = later_field(False)
     """Whether these logs go on after a tear at their reported ends, which a repair may fill."""
+    confirmed_epochs: tuple[int, ...] = later_field(())
+    """For each log, its last epoch that no single flipped bit can have raised: `last_epoch`, or
+    that of the batch before the last one."""
 
 
 class FaultyReplica(NamedTuple):

@@ -84,7 +84,8 @@ def elect_longest_logs(
                 continue
             ends = log_ends.of(image, topic_id, before)
             is_compared = has_waited or len(ends) == len(before.replicas)
-            longest = _longest_complete(image, before, ends) if is_compared else NO_NODE
+            confirmed = log_ends.confirmed_epochs(image, topic_id, before)
+            longest = _longest_complete(image, before, ends, confirmed) if is_compared else NO_NODE
             if longest == NO_NODE:
                 records += _election_records(image, config, topic, before, None, log_ends)
             else:
@@ -93,7 +94,10 @@ def elect_longest_logs(
 
 
 def _longest_complete(
-    image: Image, partition: PartitionImage, ends: Mapping[int, EpochAndOffset]
+    image: Image,
+    partition: PartitionImage,
+    ends: Mapping[int, EpochAndOffset],
+    confirmed_epochs: Mapping[int, int],
 ) -> int:
     """Return the available replica with the longest log, of the ELR or better; or NO_NODE."""
     able = {each: end for each, end in ends.items() if image.can_lead(each)}
@@ -103,10 +107,15 @@ def _longest_complete(
     best = max(eligible, key=able.__getitem__)
     end = able[best]
     # Without a known epoch since the last unclean election, a longer log may be another history.
-    if end.offset <= 0 or end.epoch >= max(partition.unclean_epoch, 0):
-        longer = [each for each in able if able[each] > end and able[each].offset > end.offset]
-        return max(longer, key=able.__getitem__, default=best)
-    return best
+    if end.offset > 0 and end.epoch < max(partition.unclean_epoch, 0):
+        return best
+    # The eligible log may have lost its end, or a flipped bit may have lowered its last epoch. But
+    # a bit may also have raised the last epoch of a former leader, whose log is long and lacks
+    # acknowledged records. A log that really continues the eligible one reaches its offset, and
+    # has its epoch already before the last batch.
+    longest = max(able, key=able.__getitem__)
+    continues = able[longest].offset >= end.offset and confirmed_epochs[longest] >= end.epoch
+    return longest if continues and able[longest] > end else best
 
 
 def _elect_complete(

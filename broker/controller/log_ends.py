@@ -12,7 +12,8 @@ The exception is a log with a tear (see `log.unloaded`). It counts up to the tea
 other replicas can fill that.
 
 A broker reports less than it has if a flipped bit has raised its last leader epoch, and then
-possibly the offset -1 (see `node.leaderless`).
+possibly the offset -1 (see `node.leaderless`). It notices that only if the epoch has not begun yet.
+So it also reports a *confirmed epoch*, which does not rely on the last batch alone.
 """
 
 from typing import NamedTuple
@@ -34,6 +35,7 @@ class _Report(NamedTuple):
     leader_epoch: int
     end: EpochAndOffset
     is_torn: bool
+    confirmed_epoch: int
 
 
 class LogEnds:
@@ -45,11 +47,13 @@ class LogEnds:
 
     def add(self, report: ReportLogEnds) -> None:
         """Store the report of a broker."""
+        confirmed = dict(zip(report.log_ends, report.confirmed_epochs, strict=False))
         for each in report.log_ends:
             key = each.topic_id, each.partition, report.broker_id
             end = EpochAndOffset(each.last_epoch, each.end_offset)
+            epoch = confirmed.get(each, each.last_epoch)  # Earlier releases report none.
             self._reports[key] = _Report(
-                report.broker_epoch, each.leader_epoch, end, report.are_torn
+                report.broker_epoch, each.leader_epoch, end, report.are_torn, epoch
             )
 
     def forget(self, topic_id: bytes) -> None:
@@ -77,6 +81,13 @@ class LogEnds:
         """Return the log end of each replica whose report still holds, by broker id."""
         reports = self._valid_reports(image, topic_id, partition)
         return {broker_id: each.end for broker_id, each in reports.items()}
+
+    def confirmed_epochs(
+        self, image: Image, topic_id: bytes, partition: PartitionImage
+    ) -> dict[int, int]:
+        """Return the confirmed epoch of each replica whose report still holds, by broker id."""
+        reports = self._valid_reports(image, topic_id, partition)
+        return {broker_id: each.confirmed_epoch for broker_id, each in reports.items()}
 
     def _valid_reports(
         self, image: Image, topic_id: bytes, partition: PartitionImage

@@ -128,6 +128,16 @@ class LeaderlessPartitions:
             epoch, end_offset = _end_with_future_epoch(found, epoch)
         return LogEnd(*key, epoch, end_offset)
 
+    def _confirmed_epoch(self, end: LogEnd) -> int:
+        """Return the last leader epoch of a log, without relying on an unverified last batch."""
+        topic = self._controller.image.topic_by_id(end.topic_id)
+        replica = self._replicas.find(topic.name, end.partition) if topic else None
+        if replica is None or (last := replica.elections.unverified_batch) is None:
+            return end.last_epoch
+        if replica.log.log_start_offset >= max(last.base_offset, 1):
+            return end.last_epoch  # The batches before it are deleted, and their epochs forgotten.
+        return min(end.last_epoch, replica.epochs.epoch_at(last.base_offset - 1))
+
     async def _report(
         self, waiting: Sequence[tuple[TopicImage, PartitionImage]], has_waited: bool
     ) -> None:
@@ -144,8 +154,9 @@ class LeaderlessPartitions:
         with suppress(ControllerUnavailable):
             for first in range(0, len(ends), MAX_ELEMENTS):
                 some = tuple(ends[first : first + MAX_ELEMENTS])
+                confirmed = tuple(map(self._confirmed_epoch, some))
                 request = ReportLogEnds(
-                    self._node_id, self._broker_epoch(), some, has_waited, are_torn
+                    self._node_id, self._broker_epoch(), some, has_waited, are_torn, confirmed
                 )
                 await self._controller.send_request(request, TIMEOUT_MS)
 
