@@ -23,6 +23,7 @@ import click
 from click.core import ParameterSource
 
 from ..client.admin import AdminClient
+from ..client.administration.remedy import Remedy, how_to_allow, is_denial
 from ..client.blocking.background_loop import AsyncioClient, new_loop
 from ..client.errors import (
     AuthenticationFailed,
@@ -40,6 +41,7 @@ from ..testing.forked_process import BrokerFailed
 from ..transport.connector import PLAINTEXT, Connector
 from .client_config import ClientConfig, client_config_option, config_of
 from .failure import Failure, NoBroker
+from .permissions import needed_by
 
 REQUEST_TIMEOUT_MS: Final = 10_000
 """Shorter than the client's default, because a person waits at a terminal."""
@@ -115,7 +117,14 @@ def run(work: Coroutine[Any, Any, T]) -> T:
     except CannotConnect as error:
         raise NoBroker(f"{error}{_other_node_hint()}") from error
     except KafkaError as error:
-        raise Failure(f"{error}{REMEDIES.get(error.code, '')}") from error
+        raise Failure(f"{error}{REMEDIES.get(error.code) or _how_to_allow(error)}") from error
+    except Failure as failure:
+        cause = failure.__cause__
+        while cause is not None and not isinstance(cause, KafkaError):
+            cause = cause.__cause__
+        if cause is not None and (remedy := _how_to_allow(cause)):
+            raise Failure(failure.message + remedy) from failure
+        raise
     except BrokerFailed as error:
         raise Failure(str(error)) from error
 
@@ -273,6 +282,16 @@ def compression_option(command: Command) -> Command:
         show_default=True,
         help="Compression of record batches.",
     )(command)
+
+
+def _how_to_allow(error: KafkaError) -> str:
+    """Return the `minikafka acl add` for the running command if it was denied, else ""."""
+    context = click.get_current_context(silent=True)
+    if context is None or not is_denial(error):
+        return ""
+    bootstrap = context.params.get("bootstrap")
+    connector = bootstrap.connector if isinstance(bootstrap, Bootstrap) else PLAINTEXT
+    return how_to_allow(error, Remedy(connector, *needed_by(context)))
 
 
 def _other_node_hint() -> str:

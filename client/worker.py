@@ -27,7 +27,9 @@ from random import Random
 from types import TracebackType
 from typing import Final, get_args
 
+from ..protocol.acl_command import grant
 from ..protocol.topic_partition import TopicPartition as TopicPartition
+from .administration.remedy import Remedy, add_remedy, naming
 from .consume.session import RebalanceListener as RebalanceListener
 from .consumer import Consumer, IsolationLevel
 from .errors import ClientNotRunning
@@ -158,9 +160,12 @@ class Worker:
             isolation_level=isolation_level,
             statistics=self.statistics,
             supervisor=Supervisor(
-                self._count_side_failure, lambda: is_cluster_lost(consumer.bootstrap_servers)
+                self._count_side_failure,
+                self._remedy,
+                lambda: is_cluster_lost(consumer.bootstrap_servers),
             ),
         )
+        self._work_settings = settings
         self._source = self._new_source(consumer, settings)
         self._dispatcher = self._source.dispatcher
         self._stop_timeout_s = stop_timeout_s
@@ -184,6 +189,19 @@ class Worker:
         """In a share group, each fetch costs its records a delivery."""
         return isinstance(self._source, ShareSource)
 
+    def _remedy(self) -> Remedy:
+        """Return the roles that this worker needs, for the error of a missing permission."""
+        feed, settings = self._source.feed, self._work_settings
+        topics, group = sorted(feed.topics()), feed.consumer.group_id
+        if not topics or group is None:  # The role needs both.
+            return Remedy(feed.consumer.connector)
+        flags = ["worker", "share"] if isinstance(self._source, ShareSource) else ["worker"]
+        letters = settings.dead_letter_topic
+        grants = [grant(*flags, topic=topics, group=group, dead_letter_topic=letters)]
+        if settings.exactly_once and settings.producer is None:
+            grants.append(grant("prefix", operation="write", transactional_id=f"{group}-"))
+        return Remedy(feed.consumer.connector, *grants)
+
     def _count_side_failure(self) -> None:
         self.statistics.side_failures += 1
 
@@ -191,7 +209,8 @@ class Worker:
         """Start the consumer, and the tasks, threads or processes."""
         if self._closing is not None and not self._closing.done():
             await asyncio.wait([self._closing])
-        await self._starting()
+        with naming(self._remedy()):
+            await self._starting()
         return self
 
     async def _start(self) -> None:
@@ -266,7 +285,8 @@ class Worker:
             raise RuntimeError("this worker is running already: wait until run() has returned")
         self._dispatcher.begin_run(until)
         try:
-            await self._take_turns()
+            with naming(self._remedy()):
+                await self._take_turns()
         finally:
             self._dispatcher.is_stopping = True
             self._stopped_s = monotonic_s()
@@ -275,6 +295,8 @@ class Worker:
             finally:
                 failure = self._dispatcher.end_run()
         if failure is not None:
+            if not hasattr(failure, "__notes__"):  # A handler's error has a note with its record.
+                add_remedy(failure, self._remedy())
             raise failure
 
     async def _take_turns(self) -> None:

@@ -7,6 +7,7 @@ lazy_dataclass        dataclasses that cost little at import
 header                request and response headers, and the frame around a message
 api/                  the messages, one module per API
 acls                  access control lists, and filters for them
+acl_command           the `minikafka acl add` command that would allow a denied request
 consumer_protocol     subscriptions and assignments of consumer groups
 assignors             divide the partitions of a group between its members
 prompt_members        members whose session ends soon after their connection does

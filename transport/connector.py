@@ -58,6 +58,13 @@ class Connector:
         """Kafka's name for this combination of TLS and SASL."""
         return _protocol_name(has_tls=self.tls is not None, has_sasl=self.login is not None)
 
+    @property
+    def principal(self) -> str | None:
+        """How ACLs name this client; None if that may depend on a certificate or a token."""
+        if self.login is not None:
+            return f"User:{self.login.user}" if self.login.user else None
+        return "User:ANONYMOUS" if self.tls is None else None
+
     def __repr__(self) -> str:
         return f"<Connector {self.security_protocol}>"
 

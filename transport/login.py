@@ -53,7 +53,7 @@ class Login:
         They may be async. The token is a str, or a tuple as for confluent-kafka's `oauth_cb`.
         """
         self.mechanism = mechanism
-        self._user = user
+        self.user = user
         self._password = password
         self._token_provider = token_provider
         self._in_thread = in_thread
@@ -107,7 +107,7 @@ class Login:
         """Run the mechanism, over any protocol; raises AuthenticationFailed and NoToken."""
         try:
             if self.mechanism == sasl.PLAIN:
-                await exchange(sasl.plain_message(self._user, self._password))
+                await exchange(sasl.plain_message(self.user, self._password))
             elif self.mechanism != sasl.OAUTHBEARER:
                 await self._prove_by_scram(exchange)
             elif reason := await exchange(await self._bearer_message()):
@@ -117,13 +117,13 @@ class Login:
 
     def rejected(self, address: str, reason: str) -> WrongCredentials:
         """Return the error for a server that does not accept these credentials."""
-        what = f"the user name {self._user!r} or its password for {self.mechanism}"
+        what = f"the user name {self.user!r} or its password for {self.mechanism}"
         if self.mechanism == sasl.OAUTHBEARER:
             what = "the token"
         return WrongCredentials(f"{address} rejected {what}; it says {reason[:300]!r}")
 
     async def _prove_by_scram(self, exchange: Exchange) -> None:
-        client = scram.ScramClient(self.mechanism, self._user, secrets.token_hex(NONCE_BYTES))
+        client = scram.ScramClient(self.mechanism, self.user, secrets.token_hex(NONCE_BYTES))
         salting = client.read_challenge(await exchange(client.first()))
         salted = self._salted.get(salting)
         if salted is None:

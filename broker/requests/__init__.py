@@ -6,7 +6,6 @@ dispatcher      the one way into a handler, with hooks before and after it
 permissions     what an API requires, and what a session may do
 gate            checks the permissions before a handler runs
 authorizer      decides with the ACLs whether a principal may perform an operation
-acl_command     the `minikafka acl add` command that would allow a denied request
 limited_access  the decisions for one session, and the log of denials
 error_response  the response to a request that fails before its handler
 exchange        the request in progress, its session and its response

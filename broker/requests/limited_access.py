@@ -15,11 +15,11 @@ import logging
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable
 
+from ...protocol.acl_command import allow_command
 from ...protocol.acls import CLUSTER_NAME, AclOperation, ResourceType
 from ...protocol.errors import ErrorCode
 from ..config.options import shown
 from ..runtime.refusal_log import INTERVAL_S, RefusalLog
-from .acl_command import allow_command
 from .authorizer import Authorizer
 from .exchange import Session
 from .permissions import CLUSTER, CLUSTER_ACTION, DESCRIBE, TOPIC, WRITE, Access, T

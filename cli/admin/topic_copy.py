@@ -25,6 +25,7 @@ import click
 from ...client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
 from ...client.administration.permissions import DENIED
 from ...client.administration.positions import is_share_group, read_offsets, write_offsets
+from ...client.administration.remedy import Remedy, naming
 from ...client.consumer import Consumer
 from ...client.errors import KafkaError
 from ...client.group.offsets import OffsetAndMetadata
@@ -43,6 +44,7 @@ from .. import command
 from ..client_config import ClientConfig, client_config_option, config_of
 from ..command import Bootstrap
 from ..failure import Failure
+from ..permissions import allow
 from ..records.in_flight import InFlight
 from ..terminal import completion
 from ..terminal.progress_reporter import ProgressReporter, progress_reporter
@@ -219,7 +221,16 @@ async def _copy_all(
     if queues:
         await _copy_queues(bootstrap, destination, queues, reporter)
     if plain := [name for name in names if name not in owned]:
-        await _copy(bootstrap, destination, plain, reporter)
+        to_read = allow("read describe-configs", topic=plain)
+        to_write = (
+            allow("read write create alter-configs", topic=plain),
+            allow("read", group=COPY_GROUP),
+        )
+        with naming(
+            Remedy(bootstrap.connector, to_read, case="at the source"),
+            Remedy(destination.connector, *to_write, case="at the destination"),
+        ):
+            await _copy(bootstrap, destination, plain, reporter)
 
 
 async def _is_plain_copy(destination: Bootstrap, topic: str) -> bool:
@@ -463,8 +474,12 @@ async def _commit(
     """Set the offsets of each group at the destination, but never back; return how many groups."""
     count = 0
     for group, offsets in groups.items():
+        remedy = Remedy(
+            target.connector, allow("read", group=group.name), case="at the destination"
+        )
         try:
-            existing = await read_offsets(target, *group)
+            with naming(remedy):
+                existing = await read_offsets(target, *group)
         except KafkaError as error:
             if not group.is_share or error.code is not ErrorCode.UNSUPPORTED_VERSION:
                 raise
@@ -481,7 +496,8 @@ async def _commit(
             for each, offset in moved.items()
             if each not in existing or existing[each].offset < offset.offset
         }
-        await write_offsets(target, *group, ahead)
+        with naming(remedy):
+            await write_offsets(target, *group, ahead)
         count += 1
     return count
 

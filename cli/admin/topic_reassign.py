@@ -17,12 +17,14 @@ import click
 
 from ...client.admin import AdminClient, ElectionType, PartitionReassignment, TopicInfo
 from ...client.administration.configs import AlterConfigOperation, ConfigChange, ConfigResource
+from ...client.administration.remedy import Remedy, naming
 from ...client.administration.side_topics import USUAL_REPLICAS
 from ...client.errors import KafkaError
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
+from ..permissions import allow
 from ..terminal import completion
 from ..terminal.progress_reporter import ProgressReporter, progress_reporter
 from ..terminal.table import show
@@ -217,10 +219,15 @@ async def _require_two_copies(
     async with await command.connect_admin(bootstrap) as admin:
         await _wait_until_moved(admin, partitions, reporter)
         topics = sorted({ConfigResource.topic(each.topic) for each in partitions})
-        configs = await admin.describe_configs(topics)
+        remedy = Remedy(
+            admin.connector, allow("alter-configs", topic=[each.name for each in topics])
+        )
+        with naming(remedy):
+            configs = await admin.describe_configs(topics)
         if unset := [each for each in topics if configs[each][MIN_INSYNC_REPLICAS].is_default]:
             change = ConfigChange(MIN_INSYNC_REPLICAS, "2")
-            await admin.incremental_alter_configs({each: [change] for each in unset})
+            with naming(remedy):
+                await admin.incremental_alter_configs({each: [change] for each in unset})
             if reporter is not None:
                 names = ", ".join(each.name for each in unset)
                 reporter.say(f"set {MIN_INSYNC_REPLICAS}=2 for {names}")

@@ -16,10 +16,12 @@ from typing import Final, NamedTuple
 import click
 
 from ...client.admin import AdminClient, TransactionDescription
+from ...client.administration.remedy import Remedy, naming
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
+from ..permissions import allow
 from ..terminal import completion
 from ..terminal.table import counted, show
 from .group import ChosenTopic, choose_partitions
@@ -235,7 +237,9 @@ async def _open_transactions(
     admin: AdminClient, partitions: Sequence[TopicPartition]
 ) -> list[OpenTransaction]:
     """Return the open transactions of these partitions, in order, without transactional ids."""
-    described = await admin.describe_producers(partitions)
+    topics = sorted({each.topic for each in partitions})
+    with naming(Remedy(admin.connector, allow("read", topic=topics))):
+        described = await admin.describe_producers(partitions)
     now_ms = _now_ms()
     return [
         OpenTransaction(

@@ -32,10 +32,11 @@ from ...protocol.errors import ErrorCode, error_class
 from .. import command
 from ..command import Bootstrap, acks_option, compression_option
 from ..failure import Failure
+from ..permissions import BENCH_TOPIC
 from ..terminal.table import counted
 from .in_flight import InFlight
 
-TOPIC: Final = "minikafka-bench"
+TOPIC: Final = BENCH_TOPIC
 NO_OUTPUT: Final = "none"
 MAX_IN_FLIGHT: Final = 100_000
 BATCH_RECORDS: Final = 1000
@@ -297,7 +298,7 @@ async def _send(bootstrap: Bootstrap, load: Load, output: str) -> Measurement:
         measurement.add(rest, rest * len(value))
         if in_flight.first_error is not None:
             failed = counted(in_flight.failed_count, "record")
-            raise Failure(f"{failed} failed: {in_flight.first_error}")
+            raise Failure(f"{failed} failed: {in_flight.first_error}") from in_flight.first_error
         return measurement
 
 

@@ -239,7 +239,7 @@ async def _produce(bootstrap: Bootstrap, task: Task, descriptor: int) -> None:
         failed = counted(in_flight.failed_count, "record")
         problems.append(f"{failed} failed: {in_flight.first_error}{remedy}")
     if problems:
-        raise Failure(". ".join(problems))
+        raise Failure(". ".join(problems)) from in_flight.first_error
 
 
 async def _send_lines(producer: Producer, task: Task, descriptor: int, in_flight: InFlight) -> None:

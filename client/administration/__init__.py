@@ -12,6 +12,7 @@ users           users and their SCRAM credentials
 acls            access control lists
 brokers         brokers, their disks and producers, and the controllers
 permissions     what the user may do, for tools that show the rest
+remedy          the `minikafka acl add` command in the error of a missing permission
 
 The same for groups of all types; commands and the web UI only format the results:
 

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple
 
 from ...protocol.errors import KafkaError
+from ..administration.remedy import Remedy, how_to_allow
 from ..network.retry_warnings import is_unavailability
 from .failure_report import describe
 
@@ -26,12 +27,10 @@ LOG_AGAIN_S: Final = 300.0
 class SideTask(NamedTuple):
     """Work that a worker does beside calling handlers, such as writing dead letters.
 
-    Both fields are for log messages. `action` says what the work is, and `role` has the options of
-    `minikafka acl add` that permit it.
+    `action` says in log messages what the work is.
     """
 
     action: str
-    role: str
 
 
 class _Failure(NamedTuple):
@@ -49,9 +48,14 @@ class Supervisor:
     """
 
     def __init__(
-        self, count: Callable[[], None], is_cluster_lost: Callable[[], bool] = lambda: False
+        self,
+        count: Callable[[], None],
+        remedy: Callable[[], Remedy],
+        is_cluster_lost: Callable[[], bool] = lambda: False,
     ) -> None:
         """Track the failures of a worker's background work; `count` is called for each."""
+        self.remedy = remedy
+        """Returns the roles that the worker needs, for the message of a missing permission."""
         self.is_cluster_lost = is_cluster_lost
         """Returns whether the clients are reporting an outage of the worker's cluster."""
         self._count = count
@@ -84,7 +88,7 @@ class Supervisor:
             log.log(
                 logging.WARNING if is_outage else logging.ERROR,
                 "the worker cannot %s, and keeps trying: %s%s",
-                *(task.action, describe(error), _remedy(task, error)),
+                *(task.action, describe(error), how_to_allow(error, self.remedy())),
                 exc_info=None if isinstance(error, KafkaError) else error,
             )
         log_at_s = now_s + LOG_AGAIN_S if is_logged else last.log_at_s
@@ -99,13 +103,6 @@ class Supervisor:
         """Return the seconds until failed background work may be tried again; 0 if it is due."""
         last = self._failures.get(task)
         return 0.0 if last is None else max(last.retry_at_s - _now_s(), 0.0)
-
-
-def _remedy(task: SideTask, error: Exception) -> str:
-    """Return advice to append to the message of an authorization error; "" for other errors."""
-    if isinstance(error, KafkaError) and error.code.name.endswith("_AUTHORIZATION_FAILED"):
-        return f" (to allow it, grant the role `minikafka acl add {task.role}`)"
-    return ""
 
 
 def _now_s() -> float:

@@ -30,6 +30,7 @@ from ...client.admin import ConfigResource, NewTopic
 from ...client.administration.configs import ConfigSource
 from ...client.administration.durability import keep_all
 from ...client.administration.permissions import DENIED
+from ...client.administration.remedy import add_remedy, naming
 from ...client.administration.side_topics import KEEP_ALL, SideTopic, ensure_topic, look_up
 from ...client.copies import Copier, CopyProducer
 from ...client.delay.steps import CHANNEL
@@ -93,6 +94,8 @@ class CopyResult(NamedTuple):
 class QueueDestination(StoredQueue):
     """The queue at the destination, which `copy` replaces with that of `source`."""
 
+    ROLES = ("worker", "operator")
+
     def __init__(self, source: StoredQueue, **options: Any) -> None:
         """Create the admin client that copies the queue `source` to another cluster.
 
@@ -107,17 +110,19 @@ class QueueDestination(StoredQueue):
     async def check(self) -> None:
         """Check that the queue can be copied, without writing; raises ValueError or KafkaError."""
         source = self.source
-        await source.load()
-        if self.owned.jobs not in source.topics:
-            text = f"the source has no topic {self.owned.jobs!r}"
-            raise KafkaError.of(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text)
-        self._new_topics = await self._wanted_topics()
+        with naming(source.remedy):
+            await source.load()
+            if self.owned.jobs not in source.topics:
+                text = f"the source has no topic {self.owned.jobs!r}"
+                raise KafkaError.of(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, text)
+            self._new_topics = await self._wanted_topics()
         try:
             await self.load()
             self._check_share_groups()
             await self._check_unused()
             await self._check_topics()
         except KafkaError as error:
+            add_remedy(error, self.remedy)
             raise KafkaError.of(error.code, f"at the destination: {error}") from error
 
     async def copy(self, on_progress: Callable[[int, int], None]) -> CopyResult:

@@ -7,10 +7,11 @@ queue's groups know which, and `StoredQueue.read` leaves them out.
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any, Final, cast
+from typing import Any, ClassVar, Final, cast
 
 from ...client.administration import share_offsets
 from ...client.administration.permissions import DENIED, denied_operations
+from ...client.administration.remedy import Remedy
 from ...client.administration.side_topics import look_up
 from ...client.delay.steps import CHANNEL, STEP_COUNT
 from ...client.reading import Reader, read_last, read_range
@@ -18,6 +19,7 @@ from ...client.record import ConsumerRecord
 from ...client.work.dead_letters.resend_log import ResendLog
 from ...client.work.partitions import finished
 from ...client.work.shares.group import DEAD_LETTER_VERSION
+from ...protocol.acl_command import grant
 from ...protocol.envelope import id_in
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
@@ -39,6 +41,8 @@ class StoredQueue(QueueAdmin):
 
     Its attributes describe the queue at the last call of `look` or `load`.
     """
+
+    ROLES: ClassVar[tuple[str, ...]] = ("operator",)
 
     def __init__(self, topic: str, **options: Any) -> None:
         """Create an admin client that reads or deletes the stored data of one queue.
@@ -62,6 +66,11 @@ class StoredQueue(QueueAdmin):
         self.resent = ResendLog(b"")
         self.checkpoint: Checkpoint | None = None
         self._filters: dict[TopicPartition, _Filter] = {}
+
+    @property
+    def remedy(self) -> Remedy:
+        """The roles that this client needs, for the error of a missing permission."""
+        return Remedy(self.connector, grant(*self.ROLES, queue=self.name))
 
     @property
     def worker_count(self) -> int:
@@ -163,7 +172,7 @@ class StoredQueue(QueueAdmin):
 
     def _refuse(self, denied: Iterable[tuple[str, str]]) -> None:
         if missing := ", ".join(f"{operation} topic {name!r}" for operation, name in denied):
-            text = f"this user may not {missing}: see `minikafka acl add --queue {self.name}`"
+            text = f"this user may not {missing}{self.remedy}"
             raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, text)
 
     async def _skip_finished(self) -> None:
@@ -191,9 +200,10 @@ class StoredQueue(QueueAdmin):
         except KafkaError as error:
             if error.code not in DENIED:
                 raise
+            remedy = Remedy(self.connector, grant("cluster", operation="cluster-action"))
             text = (
-                f"queue {self.name!r} has finished jobs behind unfinished ones. To tell them "
-                "apart, this user needs `minikafka acl add --cluster --operation cluster-action`"
+                f"queue {self.name!r} has finished jobs behind unfinished ones, and this user may "
+                f"not ask which they are{remedy}"
             )
             raise KafkaError.of(error.code, text) from error
         return lambda records: [each for each in records if each.offset not in done]

@@ -24,12 +24,15 @@ import threading
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Final, TypeVar
 
+from ...client.administration.remedy import Remedy, add_remedy
 from ...client.blocking.background_loop import background_loop
 from ...client.errors import KafkaTimeout
 from ...client.work.failure_report import describe
 from ...client.work.real_time import monotonic_s
+from ...protocol.acl_command import grant
 from ...protocol.errors import ErrorCode, KafkaError
 from ..cluster import QueueCluster
+from ..formats.names import OUTBOX_PREFIX
 from .database import TESTED, Database
 from .event import Event
 from .event_sender import EventSender, concerns_event, concerns_topic
@@ -41,7 +44,6 @@ from .reports import Reports
 
 LOOK_AGAIN_S: Final = 0.25
 """How long a batch of events waits for the metadata of a topic that was missing before."""
-HOW_TO_ALLOW: Final = "grant the role with `minikafka acl add --user NAME --outbox --topic TOPIC`"
 
 T = TypeVar("T")
 
@@ -87,7 +89,9 @@ class EventRelay:
             self._resign()  # Another worker may reach the cluster, or have the permission.
             if error.code is not ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
                 raise
-            self.report("this worker may not send them", HOW_TO_ALLOW, logging.ERROR)
+            needed = grant("prefix", operation="write", transactional_id=OUTBOX_PREFIX)
+            add_remedy(error, Remedy(self._cluster().connector, needed))
+            self.report("this worker may not send them", describe(error), logging.ERROR)
             return False
 
     def close(self) -> None:
@@ -180,6 +184,7 @@ class EventRelay:
             f"event {event.id} for {event.topic!r} stays in row {row.key}, and holds back the "
             f"later events of its {'topic' if is_whole_topic else 'key'}"
         )
+        add_remedy(error, Remedy(self._cluster().connector, grant("outbox", topic=event.topic)))
         self.report(result, describe(error), logging.ERROR)
 
     def _wait(self, step: Coroutine[Any, Any, T]) -> T:

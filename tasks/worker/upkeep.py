@@ -64,7 +64,7 @@ class Upkeep(AdminClient):
             self._require_share_groups()
         await self._ensure_topic()
         if not await keep_all(network, self._topic, self._timeout_ms):
-            text = f"cannot check the retention of topic {self._topic!r}: allow DescribeConfigs"
+            text = f"no permission to check the retention of topic {self._topic!r}"
             raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, text)
         topics = self._topic, names.delay_topic, names.dead_letter_topic
         await make_durable(network, topics, self._timeout_ms)
@@ -92,7 +92,7 @@ class Upkeep(AdminClient):
 
     async def _report(self, work: Coroutine[None, None, None]) -> None:
         name = self._queue.name
-        task = SideTask(f"delete the finished jobs of queue {name!r}", f"--worker --queue {name}")
+        task = SideTask(f"delete the finished jobs of queue {name!r}")
         await self._supervisor.run(task, work)
 
     async def progress(self, is_share: bool) -> dict[TopicPartition, Progress]:

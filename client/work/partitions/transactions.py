@@ -22,11 +22,13 @@ from collections.abc import Callable, Collection
 from random import Random
 from typing import Final, cast
 
+from ....protocol.acl_command import grant
 from ....protocol.compression import CompressionType, compress
 from ....protocol.errors import ErrorCode, KafkaError
 from ....protocol.topic_partition import TopicPartition
 from ...admin import AdminClient
 from ...administration.configs import ConfigResource
+from ...administration.remedy import Remedy, add_remedy, is_denial
 from ...consume.feed import PartitionFeed
 from ...consumer import Consumer
 from ...copies import COMPRESSION, MAX_RECORD_BYTES, is_refusal, without_timestamp
@@ -280,6 +282,9 @@ class WorkTransactions(WorkCommits):
         except Exception as error:  # A serializer may raise anything.
             if isinstance(error, KafkaError) and error.code not in _OUTPUT_REFUSED:
                 raise
+            if is_denial(error):
+                topics = sorted({record.topic for each in outputs for record in each.records})
+                add_remedy(error, Remedy(self._producer.connector, grant("producer", topic=topics)))
             raise _Unwritable(error, split) from error
 
     async def _require_fitting(self, record: ProducerRecord) -> None:

@@ -23,6 +23,7 @@ from ...admin import AdminClient
 from ...administration import configs
 from ...administration.configs import ConfigChange, ConfigEntry, ConfigResource
 from ...administration.durability import set_config
+from ...administration.remedy import is_denial
 from ...administration.side_topics import ensure_topic
 from ...feed import Feed
 from ...network import requests
@@ -113,7 +114,7 @@ class _Setup(AdminClient):
         try:
             return (await self.describe_configs([resource]))[resource]
         except KafkaError as error:
-            if not _is_denied(error):
+            if not is_denial(error):
                 raise
             return {}
 
@@ -201,7 +202,7 @@ class _Setup(AdminClient):
         try:
             await set_config(self._require_running(), self.group, name, value, self._timeout_ms)
         except KafkaError as error:
-            if not _is_denied(error):
+            if not is_denial(error):
                 raise
             return False
         self._expected.add(name)
@@ -228,7 +229,3 @@ def _value(found: Configs, name: str) -> str | None:
 
 def _is_set(found: Configs, name: str) -> bool:
     return name in found and found[name].source == ConfigSource.DYNAMIC_GROUP_CONFIG
-
-
-def _is_denied(error: KafkaError) -> bool:
-    return error.code.name.endswith("_AUTHORIZATION_FAILED")

@@ -183,7 +183,7 @@ class ShareSource:
 
     async def _keep_prepared(self) -> None:
         group_id, supervisor = self._consumer.group_id, self.dispatcher.supervisor
-        task = SideTask(f"configure the share group {group_id!r}", f"--worker --group {group_id}")
+        task = SideTask(f"configure the share group {group_id!r}")
         while True:
             await asyncio.sleep(max(supervisor.backoff_s(task), TURN_MS / 1000))
             if self._quiet.is_quiet:

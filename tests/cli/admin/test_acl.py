@@ -9,8 +9,8 @@ import pytest
 
 from minikafka import Acl, AclFilter, sync
 from minikafka.broker.config.broker import STANDARD_AUTHORIZER
-from minikafka.broker.requests.acl_command import allow_command
 from minikafka.client.delay.steps import PREFIX
+from minikafka.protocol.acl_command import allow_command
 from minikafka.protocol.acls import AclOperation, ResourceType
 from minikafka.testing.broker import Broker
 

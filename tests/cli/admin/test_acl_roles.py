@@ -275,7 +275,7 @@ def test_one_role_covers_the_events_of_its_topics(secured, grant, minikafka, tmp
     with engine.begin() as connection:
         ids = [outbox.publish(connection, each, b"1") for each in ("hidden", "mails", "orders")]
     with closing(outbox.service.new_relay()) as relay:
-        assert (relay.sweep(), "--outbox" in caplog.text) == (False, True)
+        assert (relay.sweep(), "acl add" in caplog.text) == (False, True)
         grant("--consumer")
         roles = "--worker", "--queue=mail", "--outbox", "--topic=orders"
         assert minikafka("acl", "add", "--user=app", *roles).status == 0

@@ -3,10 +3,13 @@
 import logging
 
 from minikafka import CannotConnect, ErrorCode, KafkaError
+from minikafka.client.administration.remedy import Remedy
 from minikafka.client.work import supervisor as module
 from minikafka.client.work.supervisor import MAX_BACKOFF_S, OUTAGE_BACKOFF_S, SideTask, Supervisor
+from minikafka.transport.connector import PLAINTEXT
 
-TASK = SideTask("write", "--worker --topic orders")
+TASK = SideTask("write")
+REMEDY = Remedy(PLAINTEXT, ["--worker", "--queue", "mail"])
 
 
 async def attempt(error: Exception | None = None) -> None:
@@ -17,19 +20,19 @@ async def attempt(error: Exception | None = None) -> None:
 async def test_each_failure_counts_and_each_kind_is_logged_once(caplog, monkeypatch):
     monkeypatch.setattr(module, "_now_s", lambda: 0.0)
     failures = []
-    supervisor = Supervisor(lambda: failures.append(1))
+    supervisor = Supervisor(lambda: failures.append(1), lambda: REMEDY)
     denial = KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     for error, backoff_s in (denial, MAX_BACKOFF_S), (CannotConnect(), OUTAGE_BACKOFF_S):
         assert not any([await supervisor.run(TASK, attempt(error)) for _ in range(10)])
         assert supervisor.backoff_s(TASK) == backoff_s
     assert [each.levelno for each in caplog.records] == [logging.ERROR, logging.WARNING]
-    assert TASK.role in caplog.messages[0]
+    assert [str(REMEDY) in each for each in caplog.messages] == [True, False]
     assert await supervisor.run(TASK, attempt())
     assert (len(failures), supervisor.backoff_s(TASK)) == (20, 0)
 
 
 def test_the_backoff_doubles_and_starts_again_after_a_quiet_minute(caplog, monkeypatch):
-    supervisor, backoffs_s = Supervisor(lambda: None), []
+    supervisor, backoffs_s = Supervisor(lambda: None, lambda: REMEDY), []
     for now_s in 0, 1, 61.5, 123:
         monkeypatch.setattr(module, "_now_s", lambda now_s=now_s: now_s)
         supervisor.failed(TASK, KeyError())
@@ -41,7 +44,7 @@ def test_the_backoff_doubles_and_starts_again_after_a_quiet_minute(caplog, monke
 async def test_a_failure_is_logged_only_if_an_outage_does_not_explain_it(caplog):
     caplog.set_level(logging.INFO, module.log.name)
     is_lost = True
-    supervisor = Supervisor(lambda: None, lambda: is_lost)
+    supervisor = Supervisor(lambda: None, lambda: REMEDY, lambda: is_lost)
     assert not await supervisor.run(TASK, attempt(CannotConnect()))
     assert supervisor.backoff_s(TASK) > 0
     assert await supervisor.run(TASK, attempt())

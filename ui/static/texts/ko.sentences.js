@@ -173,9 +173,9 @@ export default {
   // Queues
   "queue {} has no job with the id {}; it may have finished": "{1} 큐에 ID가 {2}인 작업이 없습니다. 이미 끝났을 수 있습니다",
   "job {} is {}, so there is nothing to cancel": "{1} 작업은 {2} 상태여서 취소할 수 없습니다",
-  "job {} is {}: only a retrying or dead job is retried": "{1} 작업은 {2} 상태입니다. 재시도 중이거나 데드 레터가 된 작업만 재시도할 수 있습니다",
-  "this user may not write to partition {} of topic {}, or may not create it: grant the roles with `minikafka acl add --queue {}` again":
-    "이 사용자에게는 {2} 토픽의 {1}번 파티션에 쓰거나 이를 만들 권한이 없습니다. `minikafka acl add --queue {3}` 명령으로 역할을 다시 부여하세요",
+  "job {} is {}: only a retrying or dead job can be retried": "{1} 작업은 {2} 상태입니다. 재시도 중이거나 데드 레터가 된 작업만 재시도할 수 있습니다",
+  "this user may not write to partition {} of topic {}, or create it; to allow it: {}":
+    "이 사용자에게는 {2} 토픽의 {1}번 파티션에 쓰거나 이를 만들 권한이 없습니다. 다음 명령으로 허용할 수 있습니다: {3}",
 
   // Connections
   "connection {} closed after {} s: idle": "{2}초 동안 사용되지 않은 연결 {1}을/를 닫았습니다",
