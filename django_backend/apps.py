@@ -27,7 +27,7 @@ class MinikafkaConfig(AppConfig):
 
 def _queues_named(name: str) -> list["Queue"]:
     """Return the default backend's queue with this name, or else those of the other backends."""
-    from .backend import KafkaBackend  # That module imports this one.
+    from .backend import KafkaBackend  # Imported on use, because Django loads this module first.
     from .framework import task_backends
 
     backends = {

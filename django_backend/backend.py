@@ -13,12 +13,12 @@ from django.db import DEFAULT_DB_ALIAS
 from ..client.options.security_options import SecurityOptions
 from ..tasks.hooks import Hook
 from ..tasks.outbox.service import OutboxService
-from .apps import MinikafkaConfig
 from .database import DjangoDatabase
 from .framework import BaseTaskBackend, base
 from .queue import DjangoQueue, own_limits
 from .task_modules import note_definition
 
+APP: Final = "minikafka.django_backend"
 _FOR_EVENTS: Final = {"bootstrap_servers", "send_in_tests", *SecurityOptions.__optional_keys__}
 
 _queues: Final[dict[tuple[str, str], tuple[dict[str, Any], DjangoQueue]]] = {}
@@ -119,8 +119,8 @@ class KafkaBackend(BaseTaskBackend):
     def check(self, **kwargs: Any) -> list[checks.CheckMessage]:
         """Return the mistakes in the settings, for `manage.py check`."""
         found: list[checks.CheckMessage] = []
-        if not apps.is_installed(MinikafkaConfig.name):
-            text = f"add {MinikafkaConfig.name!r} to INSTALLED_APPS, and run `manage.py migrate`"
+        if not apps.is_installed(APP):
+            text = f"add {APP!r} to INSTALLED_APPS, and run `manage.py migrate`"
             found.append(checks.Error(text, id="minikafka.E001"))
         for name in sorted({*self.queues, *self.options.get("queues", ())}):
             try:

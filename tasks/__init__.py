@@ -26,7 +26,7 @@ timing      when a schedule ticks
 schedule    which of its ticks are due
 lifespan    opens and closes what tasks need
 blocked_loop warns of an async task that blocks
-known_queues finds a queue by its name, for the test kit
+known_queues lists the queues of this process, for the test kit
 kit_brokers tells the brokers of the test kit from real ones
 channel     reads and writes the instructions of operators
 progress    which jobs are finished, in a group of either kind

@@ -1,41 +1,10 @@
-"""Finds a queue of this process by its name, for the test kit."""
+"""The queues of this process, so that the test kit can find one by its name."""
 
-import gc
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from typing import Any, Final
 from weakref import WeakValueDictionary
 
-if TYPE_CHECKING:
-    from .queue import Queue
-
-DECLARED: Final = WeakValueDictionary[int, "Queue"]()
-"""The queues that the application has created, by `id`: a subclass may not be hashable."""
-FINDERS: Final[set[Callable[[str], list["Queue"]]]] = set()
+DECLARED: Final = WeakValueDictionary[int, Any]()
+"""Each `Queue` that the application has created, by `id`: a subclass may not be hashable."""
+FINDERS: Final[set[Callable[[str], list[Any]]]] = set()
 """Each returns the queues with a name in a framework, such as Django, that creates them on use."""
-
-
-def queue_named(name: str) -> "Queue":
-    """Return the queue with this name, preferably one with tasks.
-
-    Raises ValueError if there is none, or if the name is ambiguous.
-    """
-    if len(_declared(name)) > 1:
-        gc.collect()  # A queue and its tasks form a cycle, so that of an earlier test may be left.
-    declared = _declared(name)
-    found = (
-        [each for each in declared if each.tasks]
-        or [each for find in FINDERS for each in find(name)]
-        or declared
-    )
-    if not found:
-        raise ValueError(
-            f"found no queue {name!r}: import the module that creates it, or with Django add it to "
-            "QUEUES in the setting TASKS"
-        )
-    if len(found) > 1:
-        raise ValueError(f"{len(found)} queues have the name {name!r}: pass the Queue object")
-    return found[0]
-
-
-def _declared(name: str) -> list["Queue"]:
-    return [each for each in DECLARED.copy().values() if each.name == name]

@@ -5,8 +5,8 @@ import os
 import pytest
 
 from minikafka.client.options.config_file import VARIABLE, read_client_config
-from minikafka.tasks import Pause, Queue, current_attempt, known_queues
-from minikafka.testing import Broker, Queues
+from minikafka.tasks import Pause, Queue, current_attempt
+from minikafka.testing import Broker, Queues, queue_names
 from minikafka.testing.environment import ADDRESS_VARIABLES
 
 
@@ -46,7 +46,7 @@ def test_a_job_waits_for_the_clock_if_its_outage_lasts(kafka_queues, kafka_broke
 
 
 def test_a_name_stands_for_the_one_queue_that_has_it(kafka_queues, monkeypatch):
-    monkeypatch.setattr(known_queues, "FINDERS", set())  # Other tests set up Django.
+    monkeypatch.setattr(queue_names, "FINDERS", set())  # Other tests set up Django.
     Queue("by-name").task(lambda: None, name="old")  # as left by an earlier test
     sender, queue = Queue("by-name"), Queue("by-name", max_attempts=1, partitions=1)
     job = queue.task(lambda: 1 / 0, name="fail").enqueue()
