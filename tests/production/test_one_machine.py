@@ -14,6 +14,7 @@ from .machines import (
     BLOCK,
     OPERATIONS,
     PAGE,
+    ROOT,
     UPGRADING,
     Machines,
     need,
@@ -21,6 +22,7 @@ from .machines import (
     section,
 )
 
+DJANGO = (ROOT / "docs/django.md").read_text()
 DJANGO_PROJECT = {
     "manage.py": """
 import os
@@ -32,13 +34,22 @@ execute_from_command_line()
 INSTALLED_APPS = ["django_tasks", "minikafka.django_backend", "billing"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "db"}}
 TASKS = {"default": {"BACKEND": "minikafka.django_backend.backend.KafkaBackend"}}
-""",
+"""
+    + BLOCK.search(section("Settings", DJANGO))[3],
     "billing/tasks.py": """
 from django_tasks import task
 @task
-def mail():
-    open("mailed", "w").close()
+def mail(queue):
+    open(f"ran in {queue}", "w").close()
 """,
+    "use.py": """
+from django.conf import settings
+from billing.tasks import mail
+from minikafka.django_backend.outbox import publish
+for queue in settings.TASKS["default"]["QUEUES"]:
+    mail.using(queue_name=queue).enqueue(queue)
+"""
+    + re.search(r"publish\(.*", section("Events", DJANGO))[0],
 }
 
 
@@ -82,14 +93,18 @@ def test_systemd_reports_a_missing_program_and_repeats_no_wrong_usage():
 
 
 @pytest.mark.long
-def test_the_django_worker_runs_a_job(machines: Machines):
+def test_the_project_of_the_django_guide_runs_its_queues_and_sends_its_events(machines: Machines):
     machines.install("invoices", DJANGO_PROJECT)
     machines.follow("A Django worker")
     machines.run(
         "cd /opt/invoices; MINIKAFKA_CLIENT_CONFIG=/etc/invoices/client.properties "
-        ".venv/bin/python manage.py shell -c 'from billing.tasks import mail; mail.enqueue()'"
+        ".venv/bin/python manage.py shell -c 'import use'"
     )
-    block_until((machines.first / "opt/invoices/mailed").exists, machines.logs)
+    for queue in ("default", "reports"):
+        block_until((machines.first / f"opt/invoices/ran in {queue}").exists, machines.logs)
+    block_until(lambda: "paid" in machines.run("minikafka consume invoices --exit-at-end"))
+    machines.follow("Deploy", DJANGO)
+    assert "billing.tasks.mail" in machines.run(BLOCK.search(section("Find a job", DJANGO))[3])
     machines.run("systemctl stop invoices-worker")
     check_units(machines, "invoices-worker")
 
