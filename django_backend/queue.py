@@ -19,7 +19,15 @@ from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
 from ..client.work.failure_report import drop_outer_frames
-from ..client.work.handler import NotCalled, Pause, Postpone, Retry, current_attempt, decision_of
+from ..client.work.handler import (
+    NotCalled,
+    Pause,
+    Postpone,
+    Reject,
+    Retry,
+    current_attempt,
+    decision_of,
+)
 from ..client.work.service import default_client_id
 from ..tasks.calling import UnknownTask, call_task
 from ..tasks.cluster import Overrides
@@ -35,6 +43,7 @@ from ..tasks.queue import Queue
 from ..tasks.task import Task
 from .database import DjangoDatabase
 from .event_loop import shared_loop, using_shared_loop
+from .failure_log import reporting_failure
 from .framework import BaseTaskBackend, base, signals
 from .task_modules import warn_if_not_imported
 
@@ -139,11 +148,13 @@ class DjangoQueue(Queue):
         instructions.cancel(job_id, 0)  # An invalid id raises its error in tests too.
         return self.may_send()
 
-    def _asks_for_later(self, error: BaseException, job: Job) -> bool:
-        """Return whether the job gets another call because of a decision, and not a failure."""
-        if isinstance(decision := decision_of(error), Retry):
-            return current_attempt() < self.limits_of(job.task).max_attempts
-        return isinstance(decision, Pause | Postpone | NotCalled)
+    def _is_final(self, error: BaseException, job: Job) -> bool:
+        """Return whether the worker gives the job up after this exception."""
+        decision = decision_of(error)
+        if isinstance(decision, Pause | Postpone | NotCalled):  # These use no attempt.
+            return False
+        is_last_attempt = current_attempt() >= self.limits_of(job.task).max_attempts
+        return is_last_attempt or isinstance(decision, Reject)
 
     def _attempt(self, task: "base.Task[..., Any]", job: Job) -> None:
         result = self._result(task, job, current_attempt())
@@ -154,13 +165,12 @@ class DjangoQueue(Queue):
             if is_unfinished(value):  # This way, its queries use the connections of this thread.
                 value = async_to_sync(finish)(value, self.limits_of(job.task).timeout_s)
         except BaseException as error:
-            if self._asks_for_later(error, job):  # Django would mail FAILED to the admins.
-                self._finish(result, status=Status.READY, finished_at=None)
-                raise
-            drop_outer_frames(error)
-            path = f"{type(error).__module__}.{type(error).__qualname__}"
-            failure = base.TaskError(exception_class_path=path, traceback=traceback.format_exc())
-            self._finish(result, status=Status.FAILED, errors=[failure])
+            is_final = self._is_final(error, job)
+            with reporting_failure(is_final=is_final):
+                if not is_final and isinstance(decision_of(error), Retry | Pause | Postpone):
+                    self._finish(result, status=Status.READY, finished_at=None)
+                else:
+                    self._finish(result, status=Status.FAILED, errors=[_task_error(error)])
             raise
         self._finish(result, status=Status.SUCCESSFUL, _return_value=value)
 
@@ -194,6 +204,16 @@ def own_limits(task: object) -> dict[str, Any]:
     """Return the limits that a task's decorator has set."""
     values = {name: getattr(task, name, None) for name in Limits._fields}
     return {name: value for name, value in values.items() if value is not None}
+
+
+def _task_error(error: BaseException) -> "base.TaskError":
+    """Describe the exception of a task for the receivers of `task_finished`."""
+    if isinstance(error, UnknownTask) and isinstance(error.__context__, TypeError):
+        error = error.__context__  # The function has refused the job's arguments.
+    drop_outer_frames(error)
+    path = f"{type(error).__module__}.{type(error).__qualname__}"
+    text = "".join(traceback.format_exception(error))
+    return base.TaskError(exception_class_path=path, traceback=text)
 
 
 def _declared(path: str) -> "base.Task[..., Any] | None":

@@ -41,5 +41,5 @@ class JsonFormatter(logging.Formatter):
             "message": record.getMessage(),
         }
         if record.exc_info:
-            fields["error"] = self.formatException(record.exc_info)
+            fields["error"] = record.exc_text or self.formatException(record.exc_info)
         return json.dumps(fields)

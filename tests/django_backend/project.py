@@ -7,7 +7,7 @@ from django.db import connections
 
 from minikafka.django_backend.framework import base
 from minikafka.django_backend.models import OutboxJob
-from minikafka.tasks import Retry
+from minikafka.tasks import Reject, Retry
 
 calls = []
 
@@ -43,6 +43,11 @@ async def hang():
 @base.task(max_attempts=2)
 def wait():
     raise Retry(after_s=0)
+
+
+@base.task
+def reject():
+    raise Reject("invalid")
 
 
 @base.task

@@ -13,6 +13,7 @@ if not find_spec("MySQLdb"):  # To install mysqlclient takes a compiler.
 settings.configure(
     INSTALLED_APPS=["minikafka.django_backend"],
     LOGGING_CONFIG=None,
+    SECRET_KEY="none",
     DATABASES={
         "default": {"ENGINE": "django.db.backends.sqlite3"},
         "postgres": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"},

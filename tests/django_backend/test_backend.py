@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+import logging
 import sys
 import threading
 import uuid
@@ -9,14 +10,16 @@ from contextlib import ExitStack, closing
 from datetime import datetime, timedelta
 from unittest import mock
 
+import django
 import pytest
 from asgiref.sync import async_to_sync
-from django.core import checks
+from django.core import checks, mail
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import connections, transaction
 from django.test import TestCase, override_settings, utils
 from django.utils import timezone
+from django.utils.log import AdminEmailHandler
 
 from minikafka.django_backend import outbox
 from minikafka.django_backend.backend import TASK_HOOKS, KafkaBackend
@@ -230,16 +233,57 @@ def test_a_task_that_asks_for_a_later_attempt_has_not_failed(queues, queue, here
     assert {each.task for each in results} == {here(project.wait)}
 
 
-def test_a_job_with_a_new_argument_has_not_failed(queues, queue):
-    statuses = []
+@pytest.fixture
+def django_log(caplog, settings_with_admins):
+    """Return the records of Django's logger for tasks that tell the end of an attempt."""
+    caplog.set_level(logging.INFO, signals.logger.name)
+    return lambda: [each for each in caplog.records if each.funcName == "log_task_finished"]
+
+
+@pytest.fixture
+def settings_with_admins():
+    """Mail the errors of tasks to the ADMINS, as the default logging of Django 6 does."""
+    mail.outbox, handler = [], AdminEmailHandler()
+    handler.setLevel(logging.ERROR)
+    signals.logger.addHandler(handler)
+    backend = "django.core.mail.backends.locmem.EmailBackend"
+    admins = ["admin@example.com" if django.VERSION >= (6,) else ("", "admin@example.com")]
+    with override_settings(ADMINS=admins, EMAIL_BACKEND=backend):
+        yield
+    signals.logger.removeHandler(handler)
+
+
+def test_a_failure_has_one_traceback_and_only_the_last_is_mailed(
+    shared_broker, queues, queue, here, caplog, django_log
+):
+    here(project.fail).enqueue("no")
+    assert queues.run(queue) == (0, 1, 0)
+    assert (caplog.text.count("raise KeyError"), mail.outbox) == (1, [])
+    shared_broker.clock.advance(hours=2)
+    assert queues.run(queue) == (0, 0, 1)
+    assert caplog.text.count("raise KeyError") == 2
+    assert [each.levelname for each in django_log()] == ["INFO", "ERROR"]
+    [message] = mail.outbox
+    assert "raise KeyError" in message.body
+
+
+def test_a_rejected_job_is_mailed_at_once(queues, queue, here, django_log):
+    here(project.reject).enqueue()
+    assert queues.run(queue) == (0, 0, 1)
+    assert len(mail.outbox) == 1
+
+
+def test_a_job_with_a_new_argument_fails_for_receivers_but_is_not_mailed(queues, queue, django_log):
+    ends = []
 
     def receive(task_result, **_):
-        statuses.append(task_result.status)
+        ends.append((task_result.status, *(each.exception_class for each in task_result.errors)))
 
     signals.task_finished.connect(receive)
     tasks = project.hang, project.fail  # The first is async, and the second takes a context.
     queue.enqueue_many(Job.create(each.module_path, [], {"added": 1}) for each in tasks)
-    assert (queues.run(queue), statuses) == ((0, 2, 0), ["READY"] * 2)
+    assert (queues.run(queue), ends) == ((0, 2, 0), [("FAILED", TypeError)] * 2)
+    assert mail.outbox == []
 
 
 def configured(**options):
