@@ -8,11 +8,13 @@ from unittest import mock
 import pytest
 
 from minikafka import ErrorCode, KafkaError
+from minikafka.tasks.cluster import QueueCluster
 from minikafka.tasks.outbox import held_back, lease, relay, reports, sweeper
 from minikafka.tasks.outbox.database import Database
 from minikafka.tasks.outbox.event_relay import EventRelay
 from minikafka.tasks.outbox.held_back import KEY_BITS, RETRY_S, HeldBack, Lanes
 from minikafka.tasks.outbox.store import Entry
+from minikafka.transport.connector import PLAINTEXT
 
 from ..waiting import DEADLINE_S
 
@@ -133,7 +135,8 @@ async def test_a_sweeper_that_hangs_does_not_keep_its_worker(monkeypatch):
 
 
 def test_a_relay_without_the_permission_leaves_the_events_to_another():
-    own = EventRelay(mock.Mock(vendor="sqlite", backend=None), mock.Mock(), lambda: True)
+    cluster = QueueCluster("127.0.0.1:1", PLAINTEXT)
+    own = EventRelay(mock.Mock(vendor="sqlite", backend=None), lambda: cluster, lambda: True)
     own._lease, own.report = mock.Mock(), mock.Mock()
     denial = KafkaError.of(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
     own._move = mock.Mock(side_effect=[denial, REFUSED])
