@@ -39,6 +39,9 @@ broker refuses all later batches. Then the partition needs a new producer epoch 
        written, refused as out of order (so not written: it loses its number), or expired.
     2. When none has a number, the next epoch begins, with sequences that start at 0.
 
+A refusal proves nothing if the expired batch and the refused one both had a request without a
+response. These requests may still arrive, so the refused batch fails too (`may_be_written_late`).
+
 So no record is written twice, unless it was reported as failed and the user sent it again. Other
 partitions keep their epochs, and do not wait.
 
@@ -214,6 +217,7 @@ class _Queue:
         "batches",
         "has_gap",
         "is_known",
+        "may_close_gap",
         "next_sequence",
         "numbered_count",
         "producer_epoch",
@@ -237,6 +241,8 @@ class _Queue:
         self.is_known = False
         """Whether the broker has acknowledged a batch of this epoch."""
         self.has_gap = False
+        self.may_close_gap = False
+        """Whether a delayed request may still write a batch that has expired in this epoch."""
 
 
 class Accumulator:
@@ -395,7 +401,6 @@ class Accumulator:
         """
         batch.state = WAITING
         batch.retry_at_ms = at_ms
-        batch.is_in_doubt = False
         if not self.is_behind_another(batch):
             batch.drop_number()
             self._note_gap(self._queues[batch.topic, batch.partition])
@@ -403,8 +408,15 @@ class Accumulator:
     def is_behind_another(self, batch: ProducerBatch) -> bool:
         """Return whether an earlier numbered batch, which may be missing, will be sent again."""
         queue = self._queues[batch.topic, batch.partition]
-        is_first = next(each for each in queue.batches if each.has_number) is batch
-        return not is_first and not queue.has_gap
+        return next(each for each in queue.batches if each.has_number) is not batch
+
+    def may_be_written_late(self, batch: ProducerBatch) -> bool:
+        """Return whether a batch that is refused as out of order must not get another number.
+
+        A request on a lost connection can arrive after its retry. If it follows one that closes the
+        gap, the broker writes it, and would then write the renumbered batch as well.
+        """
+        return batch.is_in_doubt and self._queues[batch.topic, batch.partition].may_close_gap
 
     def split(self, batch: ProducerBatch) -> None:
         """Replace a batch that the broker refused as too large by smaller ones (KIP-126).
@@ -490,6 +502,7 @@ class Accumulator:
         expired: list[ProducerBatch] = []
         for queue in self._filled_queues():
             while (batch := _first_not_in_flight(queue)) and batch.deadline_ms <= now_ms:
+                queue.may_close_gap |= batch.is_in_doubt
                 self.fail(batch)
                 expired.append(batch)
         return expired

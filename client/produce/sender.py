@@ -403,6 +403,12 @@ class Sender:
         match PRODUCE[code]:
             case Reaction.ACCEPT:
                 self._deliver(batch, result.base_offset, result.log_append_time_ms)
+            case Reaction.RENUMBER if self._accumulator.may_be_written_late(batch):
+                message = (
+                    f"{batch.record_count} records for {batch.topic}-{batch.partition} may have "
+                    "been written, and cannot be sent again: an earlier batch has expired"
+                )
+                self._fail_refused(batch, KafkaTimeout(message))
             case Reaction.RENUMBER if batch.has_number:
                 self._accumulator.out_of_order(batch, self._retry_at_ms(batch))
             case Reaction.SPLIT if batch.record_count > 1:

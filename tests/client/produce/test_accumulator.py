@@ -251,6 +251,46 @@ def test_an_out_of_order_batch_behind_a_retry_keeps_its_number():
     assert not accumulator.needs_producer_id
 
 
+def test_a_batch_keeps_its_number_and_its_doubt_behind_a_retry_despite_a_later_gap():
+    accumulator = make_known()
+    fill(accumulator, b"1", b"2", b"3")
+    first, second, third = (accumulator.take(T0) for _ in range(3))
+    for batch in (first, second):
+        accumulator.retry(batch, 0, in_doubt=True)
+    accumulator.fail(third)
+    accumulator.out_of_order(second, 0)
+    assert second.has_number
+    assert second.is_in_doubt
+
+
+@pytest.mark.parametrize("is_first_in_doubt", [True, False])
+@pytest.mark.parametrize("is_second_in_doubt", [True, False])
+def test_a_batch_may_be_written_late_only_together_with_the_expired_one(
+    is_first_in_doubt, is_second_in_doubt
+):
+    accumulator = make_known()
+    fill(accumulator, b"1", b"2")
+    first, second = accumulator.take(T0), accumulator.take(T0)
+    accumulator.retry(first, 0, in_doubt=is_first_in_doubt)
+    assert accumulator.expire(1000) == [first]
+    accumulator.retry(second, 0, in_doubt=is_second_in_doubt)
+    assert accumulator.may_be_written_late(second) == (is_first_in_doubt and is_second_in_doubt)
+
+
+def test_neither_a_refused_batch_nor_one_of_an_earlier_epoch_can_be_written_late():
+    accumulator = make_known()
+    fill(accumulator, b"expires")
+    accumulator.retry(accumulator.take(T0), 0, in_doubt=True)
+    accumulator.expire(1000)
+    fill(accumulator, b"begins an epoch", b"is refused", b"follows")
+    accumulator.acknowledge(accumulator.take(T0))
+    refused, follows = accumulator.take(T0), accumulator.take(T0)
+    for batch in (refused, follows):
+        accumulator.retry(batch, 0, in_doubt=True)
+    accumulator.fail(refused)
+    assert not accumulator.may_be_written_late(follows)
+
+
 def test_a_dropped_batch_requires_a_new_epoch():
     accumulator = make_known()
     fill(accumulator, b"1", b"2", b"3")

@@ -161,6 +161,29 @@ async def test_an_unknown_producer_gets_a_new_epoch(scripted, code):
     ]
 
 
+async def test_a_batch_that_a_delayed_request_may_still_write_gets_no_new_number(scripted):
+    """The first two batches are on a lost connection, and may arrive after the retry's refusal."""
+    async with producer_of(scripted) as producer:
+        await producer.send_and_wait("t", b"0")
+        scripted.handlers[PRODUCE] = lambda _: SILENCE
+        first = await producer.send("t", b"1")
+        await until(lambda: len(batches_of(scripted)) == 2)
+        next(iter(producer._running.accumulator.batches())).deadline_ms = 0
+
+        def hang_up_and_refuse_the_retry(_):
+            scripted.handlers[PRODUCE] = produce_with(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+            return HANG_UP
+
+        scripted.handlers[PRODUCE] = hang_up_and_refuse_the_retry
+        second = await producer.send("t", b"2")
+        for delivery in (first, second):
+            with pytest.raises(KafkaTimeout, match="may have been written"):
+                await delivery
+        await producer.send_and_wait("t", b"3")
+    renumbered = [each for each in batches_of(scripted) if read_header(each).producer_epoch]
+    assert [record.value for each in renumbered for record in iterate(each)] == [b"3"]
+
+
 async def test_the_producer_continues_with_a_new_epoch_after_a_refused_batch(scripted):
     scripted.handlers[PRODUCE] = produce_with(ErrorCode.MESSAGE_TOO_LARGE)
     async with producer_of(scripted) as producer:
