@@ -30,8 +30,12 @@ _LENGTH_AND_ATTRIBUTES: Final = Struct(">8xi9xh")
 class Reader(Consumer):
     """A consumer of committed records, for the functions of this module."""
 
-    def __init__(self, **options: Any) -> None:
-        """`options` name the cluster and the client."""
+    def __init__(self, *, expects_deletions: bool = False, **options: Any) -> None:
+        """`options` name the cluster and the client.
+
+        Set `expects_deletions` to look at jobs while workers delete those that they are done with.
+        The reader then does not warn of records that were deleted before it reached them.
+        """
         super().__init__(
             **options,
             isolation_level="read_committed",
@@ -39,6 +43,7 @@ class Reader(Consumer):
             allow_auto_create_topics=False,
             fetch_max_wait_ms=0,  # A request that waits at the end would delay the next one.
         )
+        self._feed.expects_deletions = expects_deletions
 
     def skip_batches(self, may_be_wanted: Callable[[bytes], bool]) -> None:
         """Do not decode a batch if this function rules it out from the bytes of its records.

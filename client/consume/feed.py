@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from ...protocol.topic_partition import TopicPartition
 from ..feed import Feed, Reader
+from ..network.requests import EARLIEST
 from ..record import OffsetAndMetadata
 from .session import ConsumerSession, RebalanceListener, SessionSettings
 from .subscription import Subscription
@@ -29,6 +30,8 @@ class PartitionFeed(Feed):
         """False if the worker calls `restart` itself, after it has dropped the old records."""
         self.on_expired: Callable[[int], None] | None = None
         """Gets the number of records that were deleted before they were read."""
+        self.expects_deletions = False
+        """Whether such records are of no interest, so that the consumer does not warn of them."""
         self._subscription = subscription
         self._require_running = require_running
         self._holds_partitions = False
@@ -116,6 +119,15 @@ class PartitionFeed(Feed):
         """Let all partitions continue at the offsets that the group has committed."""
         states = list(self._subscription.partitions.values())
         self._require_running().fetcher.positions.look_up_again(states)
+
+    def rewind(self, partition: TopicPartition) -> None:
+        """Drop the position now, and continue at the partition's first record.
+
+        `seek_to_beginning` keeps the old position while it waits for the broker.
+        """
+        self._subscription.state(partition).reset(EARLIEST)
+        self._subscription.interrupt()
+        self._require_running().fetcher.wake()
 
     def topic_id_at(self, partition: TopicPartition) -> bytes:
         """Return the id of the topic to which the position belongs; zeros if it is unknown."""

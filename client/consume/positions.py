@@ -86,6 +86,8 @@ class Positions:
         """Topic id and offset to use once in place of auto_offset_reset."""
         self.on_skipped: Callable[[int], None] | None = None
         """Gets the number of offsets that a partition has skipped, because they were deleted."""
+        self.expects_deletions = False
+        """Whether deleted records are of no interest, so that skipping them is not reported."""
         self._network = network
         self._subscription = subscription
         self._coordinator = coordinator
@@ -146,13 +148,8 @@ class Positions:
     def out_of_range(self, state: PartitionState) -> None:
         """Apply auto_offset_reset to a partition whose log lacks the position."""
         offset = state.fetch_offset
-        log.warning(
-            "%s has no offset %d: resetting the position according to auto_offset_reset",
-            state,
-            offset,
-        )
         self.reset(state)
-        state.missing_offset = offset
+        state.missing_offset = offset  # Only the new position shows whether records are skipped.
 
     def reset(self, state: PartitionState) -> None:
         """Apply auto_offset_reset to a partition."""
@@ -302,20 +299,24 @@ class Positions:
             if state.seeks == seeks and state.name in found:
                 each = found[state.name]
                 each = each if each.offset >= 0 else ends[state.name]
-                self._note_skipped(state, each.offset)
+                self._report_reset(state, each.offset)
                 state.set_position(each.offset, each.leader_epoch, epochs[state.name])
 
-    def _note_skipped(self, state: PartitionState, position: int) -> None:
-        if state.missing_offset is None or position <= state.missing_offset:
+    def _report_reset(self, state: PartitionState, position: int) -> None:
+        """Warn if a partition gets this position because its log lacks the previous one."""
+        if (missing := state.missing_offset) is None:
             return
-        count = position - state.missing_offset
-        log.warning(
-            "%s: up to %d records are skipped, because offset %d was deleted before it was read; "
-            "unless it was purged, raise the topic's retention.ms or retention.bytes",
-            *(state, count, state.missing_offset),
-        )
-        if self.on_skipped is not None:
-            self.on_skipped(count)
+        if position <= missing:
+            text = "%s has no offset %d: continuing at %d, according to auto_offset_reset"
+            log.warning(text, state, missing, position)
+        elif not self.expects_deletions:
+            log.warning(
+                "%s: up to %d records are skipped, because offset %d was deleted before it was "
+                "read; unless it was purged, raise the topic's retention.ms or retention.bytes",
+                *(state, position - missing, missing),
+            )
+            if self.on_skipped is not None:
+                self.on_skipped(position - missing)
 
     async def _list_offsets(
         self, times: Mapping[TopicPartition, int], leader_wait_ms: int | None

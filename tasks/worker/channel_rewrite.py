@@ -88,7 +88,7 @@ class ChannelRewrite:
             return found
 
     async def _scan(self, ids: Container[str], places: Iterable[TopicPartition]) -> set[str]:
-        async with Reader(**self._cluster.options) as reader:
+        async with Reader(**self._cluster.options, expects_deletions=True) as reader:
             scan = Scan(reader, dict.fromkeys(places, 0), TIMEOUT_MS)
             return {
                 job_id

@@ -4,7 +4,7 @@ import uuid
 
 import pytest
 
-from minikafka import Producer, TopicPartition
+from minikafka import AdminClient, Producer, TopicPartition
 from minikafka.client.reading import Reader, Scan, ScanProgress, read_last, read_range
 
 from ..waiting import DEADLINE_MS
@@ -58,3 +58,18 @@ async def test_skipped_batches_hide_no_wanted_record_and_show_no_aborted_one(sha
         batches = read_range(reader, TopicPartition(topic, 0), range(end), DEADLINE_MS)
         seen = [each.value[:5] async for records in batches for each in records]
     assert [each for each in seen if each != b"last"] == [*[b"yes 1"] * 3, b"yes 2", b"yes 4"]
+
+
+@pytest.mark.parametrize(("expects_deletions", "warnings"), [(False, 1), (True, 0)])
+async def test_deleted_records_cause_one_warning_unless_they_are_expected(
+    shared_broker, topic, caplog, expects_deletions, warnings
+):
+    options, name = shared_broker.client_options, TopicPartition(topic, 0)
+    async with Producer(**options) as producer, AdminClient(**options) as admin:
+        await producer.send_many(topic, [b"a", b"b"], partition=0)
+        await producer.flush()
+        await admin.delete_records({name: 1})
+    async with Reader(**options, expects_deletions=expects_deletions) as reader:
+        batches = read_range(reader, name, range(2), DEADLINE_MS)
+        assert [each.value async for records in batches for each in records] == [b"b"]
+    assert len(caplog.records) == warnings

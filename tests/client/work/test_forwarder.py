@@ -26,6 +26,7 @@ from minikafka import (
 )
 from minikafka.client.administration.configs import ConfigResource
 from minikafka.client.administration.side_topics import KEEP_ALL
+from minikafka.client.consume import positions
 from minikafka.client.delay.steps import PARKED, PARTITION_COUNT, STEP_COUNT, delay_topic_of
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.testing.broker import Broker
@@ -305,3 +306,37 @@ async def test_a_step_is_not_read_into_memory_behind_a_job_that_waits(broker):
     with mock.patch.object(Consumer, "pause", autospec=True, side_effect=Consumer.pause) as pause:
         async with working(worker_of(broker, print)):
             await until(lambda: any(step in each.args for each in pause.mock_calls))
+
+
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["moved", "lost"])
+async def test_only_jobs_that_were_deleted_before_their_move_count_as_skipped(
+    broker, caplog, is_deleted
+):
+    broker.create_topic("t")
+    seen: list[ConsumerRecord] = []
+
+    async def send() -> TopicPartition:
+        async with producer_of(broker) as producer:
+            stored = await (await producer.send_later("t", b"job", delay_s=400))
+        return TopicPartition(stored.topic, stored.partition)
+
+    async def wait_for(count: int) -> None:
+        await asyncio.to_thread(broker.clock.advance, seconds=400)
+        await asyncio.to_thread(
+            block_until, lambda: len(seen) >= count and not broker.records(DELAYS)
+        )
+
+    async with working(worker_of(broker, seen.append)):
+        await send()
+        await wait_for(1)
+        await asyncio.to_thread(broker.stop)
+        await asyncio.to_thread(broker.start)  # The worker now reads each step from its start.
+        await send()
+        await wait_for(2)
+    if is_deleted:
+        async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
+            await admin.delete_records({await send(): 3})
+    async with working(worker_of(broker, seen.append)):
+        await send()
+        await wait_for(3)
+    assert len([each for each in caplog.records if each.name == positions.log.name]) == is_deleted

@@ -20,6 +20,7 @@ from minikafka import (
     TopicPartition,
     Worker,
 )
+from minikafka.client.reading import read_range
 from minikafka.client.work.clock import REAL_CLOCK
 from minikafka.tasks.admin import admin as queues
 from minikafka.tasks.admin.admin import QueueAdmin
@@ -222,3 +223,19 @@ async def test_a_name_must_mean_one_queue(shop):
     create_topics(shop.servers, NewTopic(TASK_PREFIX + shop.name, 1, 1))
     with pytest.raises(ValueError, match=TASK_PREFIX + shop.name):
         await shop.admin.group_of(shop.name)
+
+
+async def test_jobs_that_are_deleted_while_they_are_read_cause_no_warning(
+    shop, monkeypatch, caplog
+):
+    async def read_too_late(reader, name, *arguments):
+        await shop.admin.delete_records({name: 1})
+        async for records in read_range(reader, name, *arguments):
+            yield records
+
+    await shop.send(envelope("finished"), envelope("waiting"))
+    await shop.commit(0)
+    monkeypatch.setattr("minikafka.tasks.admin.admin.read_range", read_too_late)
+    state = await shop.admin.describe_queue(shop.name, now_ms())
+    assert len(state.oldest_jobs) == 1
+    assert not caplog.records
