@@ -21,6 +21,7 @@ from minikafka import (
 )
 from minikafka.client.network.network import Network
 from minikafka.client.share import acquired
+from minikafka.client.work.dispatcher import TRIES_OF_A_DEPLOYMENT
 from minikafka.client.work.shares import backlog
 from minikafka.sync import AdminClient, DeadLetterTopic
 from minikafka.tasks import Queue, QueueWorker, Reject, Retry, current_attempt, current_job
@@ -100,6 +101,17 @@ def test_an_unknown_task_waits_for_the_next_deployment(
     assert queues.run(old) == (0, 1, 0)
     shared_broker.clock.advance(minutes=10)
     assert queues.run(deployed) == (1, 0, 0)
+
+
+def test_an_unknown_task_causes_a_warning_when_it_outlasts_a_deployment(
+    queue: Queue, queues: Queues, shared_broker: Broker, caplog: pytest.LogCaptureFixture
+):
+    Queue(queue.name).task(name="new")(lambda: None).enqueue()
+    for _ in range(TRIES_OF_A_DEPLOYMENT + 1):
+        assert "UnknownTask" not in caplog.text
+        assert queues.run(queue) == (0, 1, 0)
+        shared_broker.clock.advance(minutes=10)
+    assert "UnknownTask" in caplog.text
 
 
 def test_invalid_and_rejected_jobs_are_dead_at_once(
