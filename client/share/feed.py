@@ -85,6 +85,11 @@ class ShareFeed(Feed):
         running = self._running()
         return running is not None and running.network.is_connected and not self.may_fetch()
 
+    def has_lost_leader(self, record: ShareRecord) -> bool:
+        """Return whether a lock has ended early, because its leader has gone or changed."""
+        is_running = self._running() is not None
+        return is_running and self._require_running().fetcher.has_lost_leader(record)
+
     def accept(self, record: ShareRecord, on_result: OnResult) -> None:
         """Accept a record without the cost of a future; `on_result` may be called at once."""
         self._require_running().fetcher.acknowledge(record, ACCEPT, on_result)

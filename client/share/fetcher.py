@@ -36,7 +36,7 @@ from ..network.metadata import BrokerAddress
 from ..network.network import Lane, Network, Signal
 from ..network.outcome import error_of
 from ..network.reactions import SHARE_FETCH, Reaction
-from ..network.retry_warnings import LOG_EVERY_MS
+from ..network.retry_warnings import LOG_EVERY_MS, is_unavailability
 from ..record import ShareRecord
 from .acquired import acquired_of
 from .claims import CLAIM_EVERY_MS, Claims
@@ -112,7 +112,8 @@ class ShareFetcher:
         """The end of the pause after an error, by partition or node id."""
         self._claims = Claims()
         self._is_send_due = False
-        self._quiet_until_ms = 0
+        self._quiet_until_ms: dict[int, int] = {}
+        """When the next failed acknowledgement may be logged, by log level."""
         self._assigned_only_until_ms = 0
         network.on_change.append(self.updated.fire)
 
@@ -196,6 +197,11 @@ class ShareFetcher:
         """Return whether the record is locked for this member, and not acknowledged."""
         return self._leader_of(record) is not None
 
+    def has_lost_leader(self, record: ShareRecord) -> bool:
+        """Return whether a lock has ended early, because its leader has gone or changed."""
+        now_ms, sessions = self._network.now_ms(), (each.session for each in self._leaders.values())
+        return not self.holds(record) and any(each.would_hold(record, now_ms) for each in sessions)
+
     def acknowledge(self, record: ShareRecord, kind: int, on_result: OnResult | None) -> None:
         """Send an acknowledgement soon; `on_result` gets its error, or None if it is confirmed."""
         leader = self._leader_of(record)
@@ -213,7 +219,9 @@ class ShareFetcher:
             leader.session.acknowledge(record, kind, on_result)
             self._send_soon()
             return
-        self._finish(TopicPartition(*record[:2]), [on_result] if on_result else [], error)
+        self._failed(TopicPartition(*record[:2]), error, is_routine=self.has_lost_leader(record))
+        if on_result is not None:
+            on_result(error)
 
     async def flush(self) -> None:
         """Send all acknowledgements, and wait for their results."""
@@ -278,9 +286,11 @@ class ShareFetcher:
             return False
         old = self._leaders.get(node_id)
         if old is None or old.connection is not connection:
+            session = self._new_session()
             if old is not None:
                 self._send_acknowledgements(old)  # They fail, and so get their results.
-            self._leaders[node_id] = _Leader(node_id, connection, self._new_session())
+                session.succeed(old.session, self._network.now_ms())
+            self._leaders[node_id] = _Leader(node_id, connection, session)
         return self._leaders[node_id].overdue_ms is None
 
     def _leader_of(self, record: ShareRecord) -> _Leader | None:
@@ -384,7 +394,7 @@ class ShareFetcher:
             metadata.update_leader(name.topic, name.partition, hint.leader_id, hint.leader_epoch)
             self._network.request_refresh()
         if result.error_code in (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH):
-            leader.session.unlock(name)
+            leader.session.unlock(name, self._network.now_ms())
         return error_of(result.error_code, result.error_message)
 
     def _send_soon(self) -> None:
@@ -434,19 +444,22 @@ class ShareFetcher:
                 for offset, (_, kind) in each.ranges.items():
                     if kind in _CLAIMED:
                         self._claims.add(name, offset)
-            self._finish(TopicPartition(name.topic, name.partition), each.on_result, error)
+            if error is not None:
+                self._failed(TopicPartition(*name[1:]), error, is_routine=is_unavailability(error))
+            for call in each.on_result:
+                call(error)
         self._send_acknowledgements(leader)
 
-    def _finish(
-        self, name: TopicPartition, on_result: list[OnResult], error: KafkaError | None
-    ) -> None:
-        if error is not None:
-            self.failed.setdefault(name, error)
-            if self._network.now_ms() >= self._quiet_until_ms:
-                self._quiet_until_ms = self._network.now_ms() + LOG_EVERY_MS
-                log.warning("records of %s-%d may be delivered again: %s", *name, named(error))
-        for call in on_result:
-            call(error)
+    def _failed(self, name: TopicPartition, error: KafkaError, *, is_routine: bool) -> None:
+        """Note a failed acknowledgement; it `is_routine` if any restart of a broker can cause it.
+
+        That needs no warning, because the retry log reports a broker that stays away.
+        """
+        self.failed.setdefault(name, error)
+        level, now_ms = logging.INFO if is_routine else logging.WARNING, self._network.now_ms()
+        if now_ms >= self._quiet_until_ms.get(level, 0):
+            self._quiet_until_ms[level] = now_ms + LOG_EVERY_MS
+            log.log(level, "records of %s-%d may be delivered again: %s", *name, named(error))
 
 
 def _response_of(answer: "asyncio.Future[Any]") -> Any:

@@ -62,6 +62,10 @@ def _delivery_of(record: ShareRecord) -> object:
     return record.delivery_count, record.topic_id, record.leader_epoch
 
 
+def _is_current(lock: _Lock | None, record: ShareRecord, now_ms: int) -> bool:
+    return lock is not None and lock.delivery == _delivery_of(record) and now_ms < lock.expires_ms
+
+
 @dataclass(slots=True)
 class Acknowledgements:
     """The acknowledgements of one partition for one request."""
@@ -103,6 +107,8 @@ class ShareSession:
         self._topics: dict[bytes, str] = {}
         self._locks: dict[tuple[str, int, int], _Lock] = {}
         """By topic, partition and offset; the oldest first."""
+        self._revoked: dict[tuple[str, int, int], _Lock] = {}
+        """The locks that have ended early, with an earlier session or with a change of leader."""
         self._renewals: ByPartition = {}
         self._unsent: ByPartition = {}
 
@@ -146,10 +152,16 @@ class ShareSession:
 
     def holds(self, record: ShareRecord, now_ms: int) -> bool:
         """Return whether this delivery of the record is locked and not acknowledged."""
-        lock = self._locks.get(record[:3])
-        if lock is None:
-            return False
-        return lock.delivery == _delivery_of(record) and now_ms < lock.expires_ms
+        return _is_current(self._locks.get(record[:3]), record, now_ms)
+
+    def would_hold(self, record: ShareRecord, now_ms: int) -> bool:
+        """Return what `holds` would, had the connection and the partition's leader stayed."""
+        revoked = self._revoked.get(record[:3])
+        return self.holds(record, now_ms) or _is_current(revoked, record, now_ms)
+
+    def succeed(self, earlier: "ShareSession", now_ms: int) -> None:
+        """Remember the locks of the session that this one replaces, for `would_hold`."""
+        self._revoke(earlier._revoked | earlier._locks, now_ms)
 
     def holds_any(self, now_ms: int) -> bool:
         """Forget the expired locks, and return whether others are left."""
@@ -182,11 +194,14 @@ class ShareSession:
                 del self._locks[key]  # It is the newest now.
                 self._locks[key] = lock._replace(expires_ms=expires_ms)
 
-    def unlock(self, partition: SharePartition) -> None:
-        """Forget the locks of a partition that the broker no longer leads."""
-        self._locks = {
-            key: each for key, each in self._locks.items() if each.partition != partition
-        }
+    def unlock(self, partition: SharePartition, now_ms: int) -> None:
+        """End the locks of a partition that the broker no longer leads."""
+        keys = [key for key, each in self._locks.items() if each.partition == partition]
+        self._revoke({key: self._locks.pop(key) for key in keys}, now_ms)
+
+    def _revoke(self, locks: dict[tuple[str, int, int], _Lock], now_ms: int) -> None:
+        both = self._revoked | locks
+        self._revoked = {key: each for key, each in both.items() if now_ms < each.expires_ms}
 
     def close(self) -> ShareAcknowledgeRequest:
         """Return the request that closes the session, and so releases its records."""

@@ -361,3 +361,17 @@ async def test_options_can_have_their_java_names(leader):
     async with ShareConsumer.from_config(config, "t") as member:
         await member.getone()
     assert (leader.fetches[0].share_acquire_mode, leader.acknowledged()) == (0, [[]])
+
+
+@pytest.mark.parametrize("has_expired", [False, True])
+@pytest.mark.parametrize("end", [HANG_UP, ErrorCode.SHARE_SESSION_NOT_FOUND])
+async def test_a_lost_lock_causes_a_warning_only_if_it_has_expired(
+    leader, caplog, end, has_expired
+):
+    leader.script += [records(0, 0), end, records(1, 1)]
+    async with member_at(leader, acknowledgement_mode="explicit") as member:
+        old, _ = await member.getone(), await member.getone()
+        if has_expired:
+            await let_pass(LOCK_MS)
+        assert await code_of(member.acknowledge(old)) is ErrorCode.INVALID_RECORD_STATE
+    assert ("may be delivered again" in caplog.text) == has_expired

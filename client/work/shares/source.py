@@ -16,6 +16,7 @@ skip records. So whenever that is possible (see share/feed), the worker sets the
 """
 
 import asyncio
+import logging
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
@@ -287,7 +288,9 @@ class ShareSource:
             )
         if lost := [work for work in records.locked if not consumer.holds(work.delivery)]:
             text = "records that may be handled again: %d have lost their locks (one is %s)"
-            log.warning(text, len(lost), lost[0])
+            # Each restart of a broker ends its locks, but one that has expired shows a problem.
+            is_routine = all(self.feed.has_lost_leader(work.delivery) for work in lost)
+            log.log(logging.INFO if is_routine else logging.WARNING, text, len(lost), lost[0])
             records.lose(lost)
             for work in lost:
                 if work.is_running:
