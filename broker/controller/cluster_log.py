@@ -82,6 +82,8 @@ class ClusterLog:
             each.topic_id: _KnownTopic(each.name, dict(each.partitions))
             for each in image.topics.values()
         }
+        self._is_new_cluster = not image.topics
+        """Whether the cluster had no topics yet, and so no data to take to an earlier release."""
         self._new_topic_id = b""
         """The topic of the preceding records, if they create one."""
         self._lost_broker_id = NO_NODE
@@ -105,7 +107,7 @@ class ClusterLog:
                 return f"{subject} has new options: {_options(record.changes)}"
             case GroupConfigsChanged() if is_controller:
                 return f"group {record.group_id} has new options: {_options(record.changes)}"
-            case FormatUpgraded() if is_controller:
+            case FormatUpgraded() if is_controller and not self._is_new_cluster:
                 return (
                     f"all nodes support storage format {record.format}: from now on, earlier "
                     "releases refuse their data directories"

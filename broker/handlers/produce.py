@@ -53,6 +53,13 @@ _NOT_LOGGED = (
 )
 """Errors for which no warning is logged. A change of the leader is normal, and so is the start of a
 transaction while the previous one ends. The replica manager logs errors of the disk."""
+_FENCED = (
+    ErrorCode.INVALID_PRODUCER_EPOCH,
+    ErrorCode.PRODUCER_FENCED,
+    ErrorCode.INVALID_TXN_STATE,
+    ErrorCode.INVALID_PRODUCER_ID_MAPPING,
+)
+"""The errors of a producer that another one replaces, or whose unused id has expired."""
 
 log = logging.getLogger("minikafka.produce")
 
@@ -168,6 +175,18 @@ def _attributes(batch: Buffer) -> int:
     return batch[ATTRIBUTES_LOW_BYTE] if len(batch) > ATTRIBUTES_LOW_BYTE else 0
 
 
+def _level_of(code: ErrorCode, partition: Partition | None) -> int:
+    """Return the log level for a rejected batch; `partition` is None unless it got that far."""
+    # Fencing is how one producer takes over from another, as the schedulers of a queue do. Only
+    # the fenced producer knows whether that is a problem.
+    if code in _FENCED:
+        return logging.INFO
+    # Before the partition, this error means that the transaction's coordinator is moving.
+    if code is ErrorCode.NOT_ENOUGH_REPLICAS and partition is None:
+        return logging.INFO
+    return logging.WARNING
+
+
 class ProduceWait:
     """A produce request that waits for its write and its acknowledgements."""
 
@@ -256,9 +275,10 @@ class ProduceWait:
                 if code and partition is not None:
                     partition.counters.refused_batches += 1
                 if code and code not in _NOT_LOGGED:
+                    level = _level_of(code, partition)
                     self._context.refusals.warn(
                         log,
-                        (topic, code, client),
+                        (topic, code, client, level),
                         "rejected batch for partition %d of topic %s from client %s at %s: %s, %s",
                         index,
                         shown(topic),
@@ -266,6 +286,7 @@ class ProduceWait:
                         host,
                         code.name,
                         result.error_message or code.message,
+                        level=level,
                     )
 
     def _add_leaders(self, response: ProduceResponse) -> None:

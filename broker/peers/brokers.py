@@ -160,7 +160,10 @@ class Brokers:
                 purpose.on_failure(broker_id, reason)
             else:
                 name = api_name(schema_of(type(request)).key)
-                self._failures.warn(log, broker_id, "%s failed: %s", name, reason)
+                # After a change of the leader, the caller simply asks the new one.
+                level = logging.WARNING if is_leader() else logging.INFO
+                kind = broker_id, level
+                self._failures.warn(log, kind, "%s failed: %s", name, reason, level=level)
         finally:
             self._waiting.pop(wait, None)
         done(response)

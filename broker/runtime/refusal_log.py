@@ -18,8 +18,15 @@ class RefusalLog:
         self._now = now
         self._kinds: dict[Hashable, tuple[float, int]] = {}  # (time of the line, repetitions)
 
-    def warn(self, log: logging.Logger, kind: Hashable, message: str, *values: object) -> None:
-        """Log a warning, unless one of the same kind was logged less than INTERVAL_S ago."""
+    def warn(
+        self,
+        log: logging.Logger,
+        kind: Hashable,
+        message: str,
+        *values: object,
+        level: int = logging.WARNING,
+    ) -> None:
+        """Log a refusal, unless one of the same kind was logged less than INTERVAL_S ago."""
         now_s = self._now()
         logged_s, repeated = self._kinds.get(kind, (now_s - INTERVAL_S, 0))
         if now_s - logged_s < INTERVAL_S:
@@ -34,4 +41,4 @@ class RefusalLog:
                 f"{message} (repeated %d times since the last line)",
                 (*values, repeated),
             )
-        log.warning(message, *values, stacklevel=2)
+        log.log(level, message, *values, stacklevel=2)

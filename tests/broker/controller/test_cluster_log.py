@@ -10,6 +10,7 @@ from minikafka.broker.metadata.records import (
     BrokerRegistered,
     BrokerState,
     BrokerUnregistered,
+    FormatUpgraded,
     PartitionChanged,
     PartitionCreated,
     TopicConfigsChanged,
@@ -158,3 +159,9 @@ def test_a_new_topic_is_one_line() -> None:
         image.apply(record)
     lines = [log.describe(record, is_controller=True) for record in records]
     assert lines == ["topic new was created with 2 partitions and replication factor 1", None, None]
+
+
+def test_only_a_cluster_with_earlier_topics_mentions_a_new_storage_format() -> None:
+    record = FormatUpgraded(format=2)
+    assert "storage format 2" in logged(record, is_controller=True)
+    assert ClusterLog(image_of(*BROKERS), 1).describe(record, is_controller=True) is None

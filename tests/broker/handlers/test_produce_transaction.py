@@ -193,9 +193,29 @@ async def test_no_warning_is_logged_while_the_last_transaction_ends(
     coordinator.error = ErrorCode.CONCURRENT_TRANSACTIONS
     assert await sent(node) is ErrorCode.CONCURRENT_TRANSACTIONS
     assert not caplog.records
-    coordinator.error = ErrorCode.PRODUCER_FENCED
-    assert await sent(node) is ErrorCode.INVALID_PRODUCER_EPOCH
-    assert len(caplog.records) == 1
+
+
+@pytest.mark.parametrize(
+    ("error", "level"),
+    [
+        (ErrorCode.PRODUCER_FENCED, "INFO"),
+        (ErrorCode.INVALID_TXN_STATE, "INFO"),
+        (ErrorCode.INVALID_PRODUCER_ID_MAPPING, "INFO"),
+        (ErrorCode.NOT_COORDINATOR, "INFO"),
+        (ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, "WARNING"),
+    ],
+)
+async def test_a_change_of_producer_or_coordinator_is_logged_without_a_warning(
+    node: ServedNode,
+    coordinator: Coordinator,
+    caplog: pytest.LogCaptureFixture,
+    error: ErrorCode,
+    level: str,
+) -> None:
+    caplog.set_level("INFO", "minikafka.produce")
+    coordinator.error = error
+    assert await sent(node) is not ErrorCode.NONE
+    assert [each.levelname for each in caplog.records] == [level]
 
 
 async def test_only_the_refused_partitions_of_a_request_fail(

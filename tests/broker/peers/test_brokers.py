@@ -72,6 +72,7 @@ async def test_requests_to_a_hanging_broker_end_when_another_one_takes_over(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     """One request has a connection, and another one waits for it."""
+    caplog.set_level("INFO", "minikafka.coordinator")
     async with ScriptedBroker({WRITE_MARKERS: lambda _: SILENCE}) as broker:
         brokers = Brokers(1, lambda _: ("127.0.0.1", broker.port), asyncio.get_running_loop())
         leaders, answers = [2], list[object]()
@@ -90,9 +91,7 @@ async def test_requests_to_a_hanging_broker_end_when_another_one_takes_over(
         leaders[:] = [3]
         brokers.leaders_changed()
         await until(lambda: answers == [None, None])
-        assert caplog.messages == [
-            "WriteTxnMarkers failed: another broker has taken over from broker 2"
-        ]
+        assert [each.levelname for each in caplog.records] == ["INFO"]
         await brokers.stop()
 
 
