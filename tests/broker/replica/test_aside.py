@@ -85,6 +85,21 @@ def test_an_ordinary_election_leaves_no_file_and_no_warning(
     assert all(each.levelno < logging.WARNING for each in caplog.records)
 
 
+def test_an_ordinary_election_in_an_emptied_log_leaves_no_file() -> None:
+    """The workers of a queue have deleted all but a record that the new leader never got."""
+    world = World()
+    world.produce(1, b"finished")
+    world.fetch(2, 3, rounds=2)
+    assert deleting.delete_records(world.partition(1), 1) is ErrorCode.NONE
+    world.produce(1, b"unacknowledged")
+    world.fetch(2, rounds=2)
+    assert world.partition(2).log.log_start_offset == 1
+    elect_third(world, is_marked=False)
+    world.fetch(2, rounds=2)
+    assert world.partition(2).log.log_end_offset == 1
+    assert not world.kept_aside(2)
+
+
 def kept_values(world: World) -> list[bytes]:
     return [value for values in world.kept_aside(2).values() for value in values]
 
