@@ -9,12 +9,14 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.cli.work.queue import OUTBOX_NOTE
 from minikafka.testing import Cluster
 
 from ..effort import variants
 from .week import Week
 
-SMALL_TOPICS = (
+OPTIONS = (
+    *("-c", "flush=fsync"),  # The default of `serve`, which a `Cluster` would turn off.
     *("-c", "offsets.topic.num.partitions=3"),
     *("-c", "transaction.state.log.num.partitions=3"),
     *("-c", "share.coordinator.state.topic.num.partitions=3"),
@@ -62,6 +64,7 @@ def play(week: Week) -> None:
         with week.step("restart of a node"):
             assert node.stop() == 0
             node.start()
+            week.wait_for_replicas()
             week.work()
     with week.step("restart of the sender"):
         week.stop("sender")
@@ -89,7 +92,7 @@ def play(week: Week) -> None:
 @pytest.mark.parametrize("nodes", variants([1, 3], 1))
 def test_only_the_failing_job_causes_a_warning(nodes: int, tmp_path: Path):
     with (
-        closing(Cluster(*SMALL_TOPICS, nodes=nodes)) as cluster,
+        closing(Cluster(*OPTIONS, nodes=nodes)) as cluster,
         closing(Week(tmp_path, cluster)) as week,
     ):
         play(week)
@@ -97,5 +100,6 @@ def test_only_the_failing_job_causes_a_warning(nodes: int, tmp_path: Path):
     print(*week.messages, sep="\n")
     failures = [each for each in week.messages if "the bank is busy" in each.text]
     assert failures
-    others = [each for each in week.messages if each not in failures]
+    # Commands also use stderr for notes about their output, which are not warnings.
+    others = [e for e in week.messages if e not in failures and e.text != OUTBOX_NOTE]
     assert [str(each) for each in others if not re.search("|".join(TOO_SLOW), each.text)] == []

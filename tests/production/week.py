@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from minikafka.sync import AdminClient
 from minikafka.testing import Cluster
 
 from ..waiting import DEADLINE_S, block_until
@@ -86,7 +87,7 @@ HARMLESS = re.compile(r"\S+ \S+ (DEBUG|INFO) .*\n")
 
 
 class Message(NamedTuple):
-    """A warning or error with its traceback, or other text on stderr."""
+    """A warning or error with its traceback, or a line of other text on stderr."""
 
     step: str
     source: str
@@ -119,10 +120,10 @@ class Week:
             text = path.read_text()
             start, end = self._read.get(path, 0), text.rfind("\n") + 1
             self._read[path] = end
-            entries = filter(None, LOG_LINE.split(text[start:end]))
+            plain, *entries = LOG_LINE.split(text[start:end])
             self.messages += [
                 Message(name, source, each.rstrip())
-                for each in entries
+                for each in [*plain.splitlines(), *entries]
                 if not HARMLESS.fullmatch(each)
             ]
 
@@ -163,6 +164,16 @@ class Week:
         block_until(lambda: len(self._words("sent")) >= sent + 4, self.logs)
         self.wait_for()
         block_until(lambda: self._words("done").count("tidy") > ticks, self.logs)
+
+    def wait_for_replicas(self) -> None:
+        """Wait until all replicas are in sync, as an operator does between two restarts."""
+        with AdminClient(bootstrap_servers=self.cluster.bootstrap_servers) as admin:
+
+            def are_in_sync() -> bool:
+                partitions = (e for topic in admin.describe_topics() for e in topic.partitions)
+                return all(len(e.in_sync_replicas) == len(e.replicas) for e in partitions)
+
+            block_until(are_in_sync, self.logs)
 
     def logs(self) -> str:
         files = self._log_files().items()
