@@ -267,6 +267,13 @@ def test_a_failure_has_one_traceback_and_only_the_last_is_mailed(
     assert "raise KeyError" in message.body
 
 
+def test_the_level_warning_hides_djangos_line_about_a_retry(queues, queue, here, django_log):
+    signals.logger.setLevel(logging.WARNING)  # The fixture restores the level.
+    here(project.fail).enqueue("no")
+    assert queues.run(queue) == (0, 1, 0)
+    assert django_log() == []
+
+
 def test_a_rejected_job_is_mailed_at_once(queues, queue, here, django_log):
     here(project.reject).enqueue()
     assert queues.run(queue) == (0, 0, 1)

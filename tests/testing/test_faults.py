@@ -3,6 +3,7 @@
 import time
 import warnings
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from importlib import import_module
 
 import pytest
@@ -18,6 +19,7 @@ from minikafka.testing.node.request_topics import TOPIC_FIELDS
 from minikafka.testing.node.system_calls import ReplaceableCalls
 from minikafka.testing.notices import TestKitWarning
 
+from ..broker.in_process import RawClient, fetch_request
 from ..waiting import DEADLINE_S
 
 
@@ -133,7 +135,7 @@ def test_a_fault_with_a_topic_spares_other_topics(broker, topic, name, arguments
     assert fault.fired == 1
 
 
-def test_a_fault_with_a_topic_finds_it_in_a_fetch_session(broker, topic):
+def test_a_fault_with_a_topic_finds_it_in_the_fetches_of_a_consumer(broker, topic):
     broker.produce(topic, b"v")
     options = {"auto_offset_reset": "earliest", "fetch_max_wait_ms": 10}
     with Consumer(topic, **broker.client_options, **options) as consumer:
@@ -142,9 +144,25 @@ def test_a_fault_with_a_topic_finds_it_in_a_fetch_session(broker, topic):
             broker.faults.delay("Fetch", 1, topic="another-topic") as other,
             broker.faults.delay("Fetch", 1, topic=topic) as fault,
         ):
-            while fault.fired < 3:  # Only the first of these fetches lists the partition.
+            while fault.fired < 3:
                 consumer.getmany(timeout_ms=10)
     assert other.fired == 0
+
+
+async def test_a_fault_with_a_topic_finds_it_in_a_fetch_session(broker, topic):
+    """The Java client, unlike ours, does not list a partition again while it is unchanged."""
+    first = replace(fetch_request(topic, 0, max_wait_ms=0), session_epoch=0)
+    client = await RawClient.connect(("127.0.0.1", broker.port))
+    try:
+        session_id = (await client.call(first, 12)).session_id
+        with (
+            broker.faults.delay("Fetch", 1, topic="another-topic") as other,
+            broker.faults.delay("Fetch", 1, topic=topic) as fault,
+        ):
+            await client.call(replace(first, session_id=session_id, session_epoch=1, topics=[]), 12)
+    finally:
+        await client.close()
+    assert (other.fired, fault.fired) == (0, 1)
 
 
 @pytest.mark.parametrize("api", TOPIC_FIELDS)

@@ -115,13 +115,15 @@ class Story:
         broker_id: int,
         *,
         is_lossless: bool = True,
+        has_crashed: bool = False,
         state: BrokerState = BrokerState.FENCED,
     ) -> CommandResult:
         """A process begins; each is another incarnation."""
         epoch = self.next_epoch
         self.next_epoch += 1
         registration = RegisterBroker(broker_id, f"i{epoch}", "h", 1, "h", 2, is_lossless)
-        registration = replace(registration, directory_id=f"d{self.disks.get(broker_id)}")
+        directory_id = f"d{self.disks.get(broker_id)}"
+        registration = replace(registration, directory_id=directory_id, has_crashed=has_crashed)
         return self.commit(
             result_of(register_broker(self.image, self.config, registration, epoch, state))
         )

@@ -101,3 +101,19 @@ def test_the_balance_elects_uncleanly_where_that_was_allowed_too_late() -> None:
     story.image.topics["orders"].configs["unclean.leader.election.enable"] = "true"
     story.commit(result_of(balance(story.image, story.config, story.log_ends)))
     assert story.partition.leader == 3
+
+
+@pytest.mark.parametrize(("end_offset", "leader"), [(8, 2), (9, 3), (10, 3)])
+def test_a_later_last_epoch_beats_an_eligible_log_only_if_it_reaches_its_end(
+    end_offset: int, leader: int
+) -> None:
+    """A flipped bit may have raised the epoch of a replica that lacks acknowledged records."""
+    story = Story()
+    for line in ("fence 3", "fence 2", "crash 1"):
+        story.play(line)
+    story.register(2, has_crashed=True)
+    for line in ("unfence 1", "unfence 2", "unfence 3", "log 1 0 5", "log 2 0 9"):
+        story.play(line)
+    assert (story.partition.leader, story.partition.elr) == (NO_NODE, (2,))
+    story.report(3, last_epoch=1, end_offset=end_offset)
+    assert story.partition.leader == leader

@@ -223,6 +223,16 @@ def test_no_crash_destroys_a_record(shared: int, way: Way) -> None:
     assert 10 < nth < 999
 
 
+@pytest.mark.parametrize("start_offset", [0, 100])
+def test_no_old_segment_returns_after_a_restart_of_the_log(start_offset: int) -> None:
+    world = written(shared=6)
+    world.partition(2).log.restart_at(start_offset)
+    world.crash(2, Way.EVERYTHING)
+    world.restart(2)
+    log = world.partition(2).log
+    assert [(each.base_offset, each.size_bytes) for each in log.segments] == [(start_offset, 0)]
+
+
 @pytest.mark.parametrize("kind", ["open", "rename"])
 @pytest.mark.parametrize("start_offset", [0, 100])
 def test_a_restart_on_a_full_disk_leaves_a_log_with_a_segment(start_offset: int, kind: str) -> None:

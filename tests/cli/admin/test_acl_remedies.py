@@ -100,6 +100,7 @@ def long(line: str):
     [
         "produce mails --file line",
         f"consume mails --group {shlex.quote(GROUP)} --exit-at-end",
+        f"group reset-offsets {shlex.quote(GROUP)} --topic mails:0 --to end",
         long("topic create new"),
         long("produce mails --file record --value-schema schema.avsc"),
         long("consume mails --exit-at-end"),
@@ -112,7 +113,6 @@ def long(line: str):
         long(f"group describe {shlex.quote(GROUP)}"),
         long(f"group config {shlex.quote(GROUP)}"),
         long(f"group config {shlex.quote(GROUP)} -c share.auto.offset.reset=earliest"),
-        long(f"group reset-offsets {shlex.quote(GROUP)} --topic mails:0 --to end"),
         long(f"group delete {shlex.quote(GROUP)}"),
         long("transaction find-hanging mails"),
         long("cluster-info --quorum"),

@@ -8,6 +8,7 @@ import lzma
 import os
 import shutil
 import sys
+import tarfile
 from functools import partial
 from pathlib import Path
 
@@ -197,6 +198,14 @@ async def test_a_packed_file_is_refused_before_its_first_line(tmp_path: Path, un
     with path.open("rb") as file, pytest.raises(Failure, match=unpack):
         await anext(byte_lines(file.fileno()))
     assert b"\n".join(await _read(path, is_raw=True)) == packed.removesuffix(b"\n")
+
+
+async def test_an_archive_of_gnu_tar_is_refused(tmp_path: Path) -> None:
+    """Its signature differs from that of POSIX, which Python writes by default."""
+    with tarfile.open(tmp_path / "input", "w", format=tarfile.GNU_FORMAT) as archive:
+        archive.addfile(tarfile.TarInfo("orders.jsonl"))
+    with pytest.raises(Failure, match="tar archive"):
+        await _read(tmp_path / "input")
 
 
 @pytest.mark.parametrize(

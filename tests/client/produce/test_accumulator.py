@@ -277,6 +277,16 @@ def test_a_batch_may_be_written_late_only_together_with_the_expired_one(
     assert accumulator.may_be_written_late(second) == (is_first_in_doubt and is_second_in_doubt)
 
 
+def test_a_batch_may_be_written_late_although_an_unsent_one_has_expired_since():
+    accumulator = make_known()
+    fill(accumulator, b"1", b"2", b"never sent")
+    first, second = accumulator.take(T0), accumulator.take(T0)
+    accumulator.retry(first, 0, in_doubt=True)
+    assert len(accumulator.expire(1000)) == 2
+    accumulator.retry(second, 0, in_doubt=True)
+    assert accumulator.may_be_written_late(second)
+
+
 def test_neither_a_refused_batch_nor_one_of_an_earlier_epoch_can_be_written_late():
     accumulator = make_known()
     fill(accumulator, b"expires")

@@ -185,6 +185,23 @@ async def test_an_offset_that_was_committed_for_a_deleted_delay_topic_skips_no_j
         await until(lambda: seen)
 
 
+async def test_a_rewind_to_a_start_above_0_reports_no_skipped_records(broker, caplog):
+    """The forwarder rewinds because the committed offset is from a deleted delay topic."""
+    seen: list[ConsumerRecord] = []
+    async with producer_of(broker) as producer:
+        await (await producer.send_later("t", b"purged", delay_s=400))
+        job = await (await producer.send_later("t", b"job", delay_s=400))
+    step = TopicPartition(DELAYS, job.partition)
+    async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
+        await admin.delete_records({step: 1})
+        await admin.alter_group_offsets(DELAYS, {step: OffsetAndMetadata(2, "0f" * 16)})
+    await asyncio.to_thread(broker.clock.advance, seconds=400)
+    async with working(worker_of(broker, seen.append)):
+        await until(lambda: seen)
+    assert values(seen) == [b"job"]
+    assert [each.message for each in caplog.records if each.name == positions.log.name] == []
+
+
 @pytest.mark.long
 async def test_an_advance_ends_backoff_and_the_worker_keeps_its_attempts(broker):
     broker.produce("t", b"job")
