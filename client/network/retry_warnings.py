@@ -8,9 +8,13 @@ from cause to effect, and an effect is not logged while one of its causes is pre
     one broker cannot be reached            after GRACE_MS      when it is reached
     a leader or coordinator is unavailable  after GRACE_MS
 
-GRACE_MS is longer than a restart or a failover, which need no person. Any other error, such as a
-missing permission, is no effect of an outage. It is logged after LOG_AFTER_MS, or at once if it
-should never happen. Each warning is repeated every LOG_EVERY_MS while its problem lasts.
+GRACE_MS is longer than a restart or a failover, which need no person. A request may also break its
+connection each time, as when a proxy refuses its size. That looks like a series of short outages,
+so the request is logged after MAX_HIDDEN_MS.
+
+Any other error, such as a missing permission, is not an effect of an outage. It is logged after
+LOG_AFTER_MS, or at once if it should never happen. Each warning is repeated every LOG_EVERY_MS
+while its problem lasts.
 """
 
 from collections.abc import Hashable
@@ -19,6 +23,7 @@ from typing import Final, NamedTuple
 from ...protocol.errors import ErrorCode, KafkaError
 
 GRACE_MS: Final = 10_000
+MAX_HIDDEN_MS: Final = 30_000
 LOG_AFTER_MS: Final = 1000
 LOG_EVERY_MS: Final = 60_000
 RETRIED_WITHIN_MS: Final = 3000
@@ -152,13 +157,14 @@ class RetryWarnings:
         if error.code is ErrorCode.CONCURRENT_TRANSACTIONS:
             return None  # Normal while the markers of the previous transaction are written.
         key, is_effect = (api, where, error.code), is_unavailability(error)
-        if is_effect and self._has_cause(now_ms):
+        if is_effect and (self._is_reported_lost or self._has_unreachable_broker(now_ms)):
             self._problems.pop(key, None)
             return None
         comes_often = is_effect and error.code is not ErrorCode.REQUEST_TIMED_OUT
         span = self._track(now_ms, key, RETRIED_WITHIN_MS if comes_often else FORGET_AFTER_MS)
         if is_effect:
-            is_due = span.length_ms >= GRACE_MS and self._take_turn(now_ms, error.code)
+            wait_ms = MAX_HIDDEN_MS if self.is_lost(now_ms) else GRACE_MS
+            is_due = span.length_ms >= wait_ms and self._take_turn(now_ms, error.code)
         else:
             # One line for all partitions of a client, and one for all clients of a partition.
             has_lasted = span.length_ms >= LOG_AFTER_MS or error.code in _AT_ONCE
@@ -190,10 +196,9 @@ class RetryWarnings:
         seconds = length_ms // 1000
         return f"the cluster at {cluster} has not responded for {seconds} s, retrying: {error}"
 
-    def _has_cause(self, now_ms: int) -> bool:
-        """Return whether the cluster or one of its brokers cannot be reached at present."""
-        recent = (now_ms - each.last_ms <= RETRIED_WITHIN_MS for each in self._unreachable.values())
-        return self.is_lost(now_ms) or any(recent)
+    def _has_unreachable_broker(self, now_ms: int) -> bool:
+        spans = self._unreachable.values()
+        return any(now_ms - each.last_ms <= RETRIED_WITHIN_MS for each in spans)
 
     def _take_turn(self, now_ms: int, *subjects: Hashable) -> bool:
         """Return whether a line about these subjects is due; if so, the next one has to wait."""

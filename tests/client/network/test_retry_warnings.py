@@ -93,6 +93,14 @@ def test_leaders_that_stay_unavailable_are_logged_together():
     assert logged_at(RetryWarnings(), range(80), *steps) == [10, 70]
 
 
+def test_a_request_that_always_breaks_its_connection_is_logged():
+    def broken(warnings: RetryWarnings, now_ms: int) -> str | None:
+        warnings.connection_failed(now_ms)
+        return failing(KafkaError.of(ErrorCode.NETWORK_EXCEPTION))(warnings, now_ms)
+
+    assert logged_at(RetryWarnings(), range(100), broken, responding) == [30, 90]
+
+
 def test_leaders_that_move_now_and_then_are_not_logged():
     assert logged_at(RetryWarnings(), range(0, 100, 5), failing(MOVED)) == []
 
