@@ -445,7 +445,10 @@ class ShareFetcher:
                     if kind in _CLAIMED:
                         self._claims.add(name, offset)
             if error is not None:
-                self._failed(TopicPartition(*name[1:]), error, is_routine=is_unavailability(error))
+                if is_routine := is_unavailability(error):
+                    where = f"{name.topic}-{name.partition}"
+                    self._network.retry_log.note("ShareAcknowledge", where, error)
+                self._failed(TopicPartition(*name[1:]), error, is_routine=is_routine)
             for call in each.on_result:
                 call(error)
         self._send_acknowledgements(leader)
@@ -453,7 +456,7 @@ class ShareFetcher:
     def _failed(self, name: TopicPartition, error: KafkaError, *, is_routine: bool) -> None:
         """Note a failed acknowledgement; it `is_routine` if any restart of a broker can cause it.
 
-        That needs no warning, because the retry log reports a broker that stays away.
+        That needs no warning, because the retry log reports such errors if they last.
         """
         self.failed.setdefault(name, error)
         level, now_ms = logging.INFO if is_routine else logging.WARNING, self._network.now_ms()

@@ -375,3 +375,13 @@ async def test_a_lost_lock_causes_a_warning_only_if_it_has_expired(
             await let_pass(LOCK_MS)
         assert await code_of(member.acknowledge(old)) is ErrorCode.INVALID_RECORD_STATE
     assert ("may be delivered again" in caplog.text) == has_expired
+
+
+async def test_acknowledgements_that_keep_failing_cause_a_warning(leader, caplog, monkeypatch):
+    monkeypatch.setattr("minikafka.client.network.retry_warnings.GRACE_MS", 0)
+    code = ErrorCode.COORDINATOR_NOT_AVAILABLE
+    leader.handlers[ApiKey.SHARE_ACKNOWLEDGE] = lambda r: response_to(r, error_code=code)
+    leader.script.append(records(0, 0))
+    async with member_at(leader, acknowledgement_mode="explicit") as member:
+        assert await code_of(member.acknowledge(await member.getone())) is code
+        assert [code.name in each for each in caplog.messages] == [True]
