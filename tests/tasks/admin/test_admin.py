@@ -20,10 +20,11 @@ from minikafka import (
     TopicPartition,
     Worker,
 )
-from minikafka.client.reading import read_range
+from minikafka.client.reading import ScanProgress, read_range
 from minikafka.client.work.clock import REAL_CLOCK
 from minikafka.tasks.admin import admin as queues
 from minikafka.tasks.admin.admin import QueueAdmin
+from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.tasks.admin.state import NEW_LETTER_MS, QueueState
 from minikafka.tasks.formats.names import TASK_PREFIX
 from minikafka.transport.connector import PLAINTEXT
@@ -239,3 +240,11 @@ async def test_jobs_that_are_deleted_while_they_are_read_cause_no_warning(
     state = await shop.admin.describe_queue(shop.name, now_ms())
     assert len(state.oldest_jobs) == 1
     assert not caplog.records
+
+
+async def test_a_search_for_a_task_counts_each_job_once(shop):
+    await shop.send(envelope("first"), envelope("second"))
+    await shop.commit(0)
+    search, progress = Search(JobQuery(task="first"), 10), ScanProgress()
+    await shop.admin.search(await shop.state(), search, progress)
+    assert (progress.done, progress.total) == (2, 2)
