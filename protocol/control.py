@@ -525,6 +525,8 @@ class ReportLogEnds:
     confirmed_epochs: tuple[int, ...] = later_field(())
     """For each log, its last epoch that no single flipped bit can have raised: `last_epoch`, or
     that of the batch before the last one."""
+    are_empty: tuple[bool, ...] = later_field(())
+    """For each log, whether it has no records. Its `last_epoch` is then that of its next record."""
 
 
 class FaultyReplica(NamedTuple):

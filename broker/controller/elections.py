@@ -18,10 +18,10 @@ from ...protocol.errors import ErrorCode
 from ..config.broker import BrokerConfig
 from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image, PartitionImage, TopicImage
-from ..raft.messages import NO_NODE, EpochAndOffset
+from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from .command import PARTITION_WORK, CommandResult, Steps
-from .log_ends import LogEnds
+from .log_ends import LogEnds, Report
 from .partitions import Election, all_partitions, change_records, rules_of, update_partition
 
 MAX_ELECTIONS = 1000
@@ -82,10 +82,9 @@ def elect_longest_logs(
             can_repair = all(map(image.can_lead, before.replicas))
             if can_repair and log_ends.awaits_repair(image, topic_id, before):
                 continue
-            ends = log_ends.of(image, topic_id, before)
-            is_compared = has_waited or len(ends) == len(before.replicas)
-            confirmed = log_ends.confirmed_epochs(image, topic_id, before)
-            longest = _longest_complete(image, before, ends, confirmed) if is_compared else NO_NODE
+            reports = log_ends.valid_reports(image, topic_id, before)
+            is_compared = has_waited or len(reports) == len(before.replicas)
+            longest = _longest_complete(image, before, reports) if is_compared else NO_NODE
             if longest == NO_NODE:
                 records += _election_records(image, config, topic, before, None, log_ends)
             else:
@@ -94,13 +93,10 @@ def elect_longest_logs(
 
 
 def _longest_complete(
-    image: Image,
-    partition: PartitionImage,
-    ends: Mapping[int, EpochAndOffset],
-    confirmed_epochs: Mapping[int, int],
+    image: Image, partition: PartitionImage, reports: Mapping[int, Report]
 ) -> int:
     """Return the available replica with the longest log, of the ELR or better; or NO_NODE."""
-    able = {each: end for each, end in ends.items() if image.can_lead(each)}
+    able = {each: report.end for each, report in reports.items() if image.can_lead(each)}
     eligible = [each for each in able if each in partition.elr]
     if not eligible:
         return NO_NODE
@@ -111,11 +107,9 @@ def _longest_complete(
         return best
     # The eligible log may have lost its end, or a flipped bit may have lowered its last epoch. But
     # a bit may also have raised the last epoch of a former leader, whose log is long and lacks
-    # acknowledged records. A log that really continues the eligible one reaches its offset, and
-    # has its epoch already before the last batch.
+    # acknowledged records.
     longest = max(able, key=able.__getitem__)
-    continues = able[longest].offset >= end.offset and confirmed_epochs[longest] >= end.epoch
-    return longest if continues and able[longest] > end else best
+    return longest if able[longest] > end and reports[longest].continues(reports[best]) else best
 
 
 def _elect_complete(

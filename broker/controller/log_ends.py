@@ -16,6 +16,7 @@ possibly the offset -1 (see `node.leaderless`). It notices that only if the epoc
 So it also reports a *confirmed epoch*, which does not rely on the last batch alone.
 """
 
+from itertools import compress
 from typing import NamedTuple
 
 from ...protocol.control import ReportLogEnds
@@ -30,30 +31,42 @@ def can_report(image: Image, broker_id: int) -> bool:
     return image.can_lead(broker_id) and STORAGE_FORMAT in image.brokers[broker_id].features
 
 
-class _Report(NamedTuple):
+class Report(NamedTuple):
+    """What one broker has reported about its log of one partition."""
+
     broker_epoch: int
     leader_epoch: int
     end: EpochAndOffset
     is_torn: bool
     confirmed_epoch: int
+    is_empty: bool
+
+    def continues(self, other: "Report") -> bool:
+        """Return whether this log has all records of the other, even if a bit of an epoch flipped.
+
+        It must reach the same offset, and have the other's last epoch before its own last batch.
+        """
+        has_epoch = other.is_empty or self.confirmed_epoch >= other.end.epoch
+        return has_epoch and self.end.offset >= other.end.offset
 
 
 class LogEnds:
     """The latest reports of all brokers."""
 
     def __init__(self) -> None:
-        self._reports: dict[tuple[bytes, int, int], _Report] = {}
+        self._reports: dict[tuple[bytes, int, int], Report] = {}
         """By topic id, partition and broker id."""
 
     def add(self, report: ReportLogEnds) -> None:
         """Store the report of a broker."""
         confirmed = dict(zip(report.log_ends, report.confirmed_epochs, strict=False))
+        empty = set(compress(report.log_ends, report.are_empty))
         for each in report.log_ends:
             key = each.topic_id, each.partition, report.broker_id
             end = EpochAndOffset(each.last_epoch, each.end_offset)
             epoch = confirmed.get(each, each.last_epoch)  # Earlier releases report none.
-            self._reports[key] = _Report(
-                report.broker_epoch, each.leader_epoch, end, report.are_torn, epoch
+            self._reports[key] = Report(
+                report.broker_epoch, each.leader_epoch, end, report.are_torn, epoch, each in empty
             )
 
     def forget(self, topic_id: bytes) -> None:
@@ -62,7 +75,7 @@ class LogEnds:
 
     def awaits_repair(self, image: Image, topic_id: bytes, partition: PartitionImage) -> bool:
         """Return whether all replicas have reported, but one of the logs may still grow."""
-        reports = self._valid_reports(image, topic_id, partition).values()
+        reports = self.valid_reports(image, topic_id, partition).values()
         known = [each for each in reports if each.end != UNKNOWN_END]
         return len(known) == len(partition.replicas) and any(each.is_torn for each in known)
 
@@ -79,20 +92,14 @@ class LogEnds:
         self, image: Image, topic_id: bytes, partition: PartitionImage
     ) -> dict[int, EpochAndOffset]:
         """Return the log end of each replica whose report still holds, by broker id."""
-        reports = self._valid_reports(image, topic_id, partition)
+        reports = self.valid_reports(image, topic_id, partition)
         return {broker_id: each.end for broker_id, each in reports.items()}
 
-    def confirmed_epochs(
+    def valid_reports(
         self, image: Image, topic_id: bytes, partition: PartitionImage
-    ) -> dict[int, int]:
-        """Return the confirmed epoch of each replica whose report still holds, by broker id."""
-        reports = self._valid_reports(image, topic_id, partition)
-        return {broker_id: each.confirmed_epoch for broker_id, each in reports.items()}
-
-    def _valid_reports(
-        self, image: Image, topic_id: bytes, partition: PartitionImage
-    ) -> dict[int, _Report]:
-        reports: dict[int, _Report] = {}
+    ) -> dict[int, Report]:
+        """Return the reports of the replicas that still hold, by broker id."""
+        reports: dict[int, Report] = {}
         for broker_id in partition.replicas:
             found = self._reports.get((topic_id, partition.index, broker_id))
             if found is None or broker_id not in image.brokers:

@@ -128,10 +128,17 @@ class LeaderlessPartitions:
             epoch, end_offset = _end_with_future_epoch(found, epoch)
         return LogEnd(*key, epoch, end_offset)
 
+    def _replica_of(self, end: LogEnd) -> Partition | None:
+        topic = self._controller.image.topic_by_id(end.topic_id)
+        return self._replicas.find(topic.name, end.partition) if topic else None
+
+    def _is_empty(self, end: LogEnd) -> bool:
+        replica = self._replica_of(end)
+        return replica is not None and replica.log.log_start_offset == replica.log.log_end_offset
+
     def _confirmed_epoch(self, end: LogEnd) -> int:
         """Return the last leader epoch of a log, without relying on an unverified last batch."""
-        topic = self._controller.image.topic_by_id(end.topic_id)
-        replica = self._replicas.find(topic.name, end.partition) if topic else None
+        replica = self._replica_of(end)
         if replica is None or (last := replica.elections.unverified_batch) is None:
             return end.last_epoch
         if replica.log.log_start_offset >= max(last.base_offset, 1):
@@ -154,9 +161,14 @@ class LeaderlessPartitions:
         with suppress(ControllerUnavailable):
             for first in range(0, len(ends), MAX_ELEMENTS):
                 some = tuple(ends[first : first + MAX_ELEMENTS])
-                confirmed = tuple(map(self._confirmed_epoch, some))
                 request = ReportLogEnds(
-                    self._node_id, self._broker_epoch(), some, has_waited, are_torn, confirmed
+                    self._node_id,
+                    self._broker_epoch(),
+                    some,
+                    has_waited,
+                    are_torn,
+                    confirmed_epochs=tuple(map(self._confirmed_epoch, some)),
+                    are_empty=tuple(map(self._is_empty, some)),
                 )
                 await self._controller.send_request(request, TIMEOUT_MS)
 

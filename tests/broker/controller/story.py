@@ -135,11 +135,12 @@ class Story:
             result_of(change_broker_state(self.image, self.config, broker_id, epoch, state))
         )
 
-    def report(self, broker_id: int, last_epoch: int = -1, end_offset: int = 0) -> None:
-        """A broker reports the end of its log."""
+    def report(self, broker_id: int, last_epoch: int = -1, end_offset: int = 0, **fields) -> None:
+        """A broker reports the end of its log; `fields` are those of the request."""
         topic_id, leader_epoch = self.image.topics["orders"].topic_id, self.partition.leader_epoch
         ends = (LogEnd(topic_id, 0, leader_epoch, last_epoch, end_offset),)
-        self.log_ends.add(ReportLogEnds(broker_id, self.image.brokers[broker_id].epoch, ends))
+        epoch = self.image.brokers[broker_id].epoch
+        self.log_ends.add(ReportLogEnds(broker_id, epoch, ends, **fields))
         self.commit(result_of(elect_longest_logs(self.image, self.config, ends, self.log_ends)))
 
     def report_fault(self, broker_id: int, *, is_damaged: bool) -> None:

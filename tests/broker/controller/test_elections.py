@@ -117,3 +117,19 @@ def test_a_later_last_epoch_beats_an_eligible_log_only_if_it_reaches_its_end(
     assert (story.partition.leader, story.partition.elr) == (NO_NODE, (2,))
     story.report(3, last_epoch=1, end_offset=end_offset)
     assert story.partition.leader == leader
+
+
+@pytest.mark.parametrize(("is_empty", "leader"), [(True, 3), (False, 2)])
+def test_the_only_batch_of_an_epoch_beats_an_eligible_log_only_if_that_is_empty(
+    is_empty: bool, leader: int
+) -> None:
+    """An empty log knows the epoch of a batch that it has lost, and has no record to defend."""
+    story = Story()
+    for line in ("fence 3", "fence 2", "crash 1"):
+        story.play(line)
+    story.register(2, has_crashed=True)
+    for line in ("unfence 1", "unfence 2", "unfence 3", "log 1 0 5"):
+        story.play(line)
+    story.report(2, last_epoch=1, end_offset=9, are_empty=(is_empty,))
+    story.report(3, last_epoch=1, end_offset=10, confirmed_epochs=(0,))
+    assert story.partition.leader == leader
