@@ -25,13 +25,14 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Generator, Sequence
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from ...protocol.errors import ErrorCode
 from ..config.broker import BrokerConfig
 from ..log.files import CorruptLog, DiskFull, Files, StorageError, StorageFailed
+from ..log.retention import UNLIMITED
 from ..log.segment import Segment
 from ..runtime.process import ExpirationClock
 from ..runtime.tasks import restarting, start_task
@@ -61,6 +62,9 @@ WARNING_INTERVAL_S = 86_400
 """Time between warnings about timestamps in the future, which can last for years."""
 
 log = logging.getLogger("minikafka.housekeeping")
+
+_Expired = dict[Partition, set[int]]
+"""The base offsets of the segments that one check of retention has found expired."""
 
 
 class Housekeeping:
@@ -123,10 +127,11 @@ class Housekeeping:
     async def delete_old_segments(self) -> None:
         """Delete the segments that retention no longer keeps, in all partitions."""
         partitions = list(self._replicas.partitions.values())
+        expired: _Expired = {}
         try:
-            await self._for_each(partitions, self._apply_retention)
+            await self._for_each(partitions, partial(self._apply_retention, expired))
             await self._save_starts(partitions)  # One write instead of one for each partition.
-            await self._for_each(partitions, self._delete_below_start)
+            await self._for_each(partitions, partial(self._delete_below_start, expired))
             if self._clock.wall.steady_s() >= self._next_warning_s:
                 await self._for_each(partitions, self._warn_of_future)
         except StorageFailed as error:
@@ -194,7 +199,7 @@ class Housekeeping:
             await self.delete_old_segments()
             await asyncio.sleep(interval_ms / 1000)
 
-    async def _apply_retention(self, partition: Partition) -> None:
+    async def _apply_retention(self, found: _Expired, partition: Partition) -> None:
         """Move the start of a leader's log past the segments that are too old or too many."""
         expired = self._expired_segments(partition)
         if unchecked := [each for each in expired if not (each.is_verified or each.holes)]:
@@ -204,6 +209,7 @@ class Housekeeping:
         while expired and expired[-1].holes:
             expired.pop()  # The age of a hole is unknown, so it expires with the next segment.
         if expired:
+            found[partition] = {each.base_offset for each in expired}
             move_start(partition, expired[-1].next_offset)
             self._replicas.start_moved(partition)
 
@@ -211,7 +217,7 @@ class Housekeeping:
         self._replicas.check_lease()
         return expired_segments(partition, self._clock) if partition.is_leader else []
 
-    async def _delete_below_start(self, partition: Partition) -> None:
+    async def _delete_below_start(self, expired: _Expired, partition: Partition) -> None:
         while has_segment_below_start(partition):
             first = partition.log.segments[0]
             if len(partition.log.segments) == 1:
@@ -225,13 +231,8 @@ class Housekeeping:
             size_bytes = first.size_bytes  # It may have to look at the file.
             self._store.before_deletion([partition])
             partition.log.delete_oldest()
-            log.info(
-                "%s: retention deleted the records from offset %d to %d (%d bytes)",
-                partition,
-                first.base_offset,
-                first.next_offset - 1,
-                size_bytes,
-            )
+            has_expired = first.base_offset in expired.get(partition, ())
+            _log_deletion(partition, first, size_bytes, has_expired)
         partition.log.rest_unread()
 
     async def _warn_of_future(self, partition: Partition) -> None:
@@ -251,3 +252,20 @@ class Housekeeping:
         while True:
             await asyncio.sleep(self._config.log_cleaner_backoff_ms / 1000)
             await self.compact_dirty_logs()
+
+
+def _log_deletion(partition: Partition, first: Segment, size_bytes: int, has_expired: bool) -> None:
+    """Log that the first segment was deleted, and why."""
+    values = partition, first.base_offset, first.next_offset - 1, size_bytes
+    if has_expired:
+        log.info("%s: retention deleted the records from offset %d to %d (%d bytes)", *values)
+    elif partition.config.retention_ms == partition.config.retention_bytes == UNLIMITED:
+        log.info(
+            "%s: freed the space of offsets %d to %d (%d bytes), which a client had deleted",
+            *values,
+        )
+    else:  # A replica does not know why its leader, or an earlier one, has moved the log start.
+        log.info(
+            "%s: freed the space of offsets %d to %d (%d bytes), which had expired or been deleted",
+            *values,
+        )

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.log.files import File, Files, StorageFailed
+from minikafka.broker.replica.deleting import delete_records
 from minikafka.protocol.errors import ErrorCode
 
 from ...parts import parts_of
@@ -53,6 +54,24 @@ async def test_old_segments_are_deleted(tmp_path: Path) -> None:
         assert [each.value for each in await node.records("orders", 2)] == [b"2", b"3", b"4"]
         below = await node.fetch("orders", 1)
         assert (below.error_code, below.log_start_offset) == (ErrorCode.OFFSET_OUT_OF_RANGE, 2)
+
+
+@pytest.mark.parametrize(
+    ("retention_ms", "reason"),
+    [("1000", "retention deleted"), ("-1", "a client"), (str(DAY_MS), "expired or")],
+)
+async def test_the_log_says_why_a_segment_was_deleted(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, retention_ms: str, reason: str
+) -> None:
+    caplog.set_level("INFO", "minikafka")
+    clock = SetClock()
+    async with serving(tmp_path, clock=clock) as node:
+        await fill(node, [NOW_MS] * 2, retention_ms=retention_ms)
+        clock.advance(5000)
+        if retention_ms != "1000":
+            delete_records(node.partition("orders"), 2)
+        await parts_of(node.node).housekeeping.delete_old_segments()
+    assert caplog.text.count(reason) == 1
 
 
 @pytest.mark.parametrize("flush", ["fsync", "os"])

@@ -117,6 +117,10 @@ export default {
   // Retention and compaction
   "retention deleted the records from offset {} to {} ({} bytes)":
     "보존 정책에 따라 오프셋 {1}부터 {2}까지의 레코드를 삭제했습니다({3}바이트)",
+  "freed the space of offsets {} to {} ({} bytes), which a client had deleted":
+    "클라이언트가 삭제한 오프셋 {1}부터 {2}까지의 공간을 확보했습니다({3}바이트)",
+  "freed the space of offsets {} to {} ({} bytes), which had expired or been deleted":
+    "만료되었거나 삭제된 오프셋 {1}부터 {2}까지의 공간을 확보했습니다({3}바이트)",
   "deleted partitions whose topics no longer exist: {} ({})": "삭제된 토픽의 파티션 {1}개를 지웠습니다({2})",
   "compacted the log up to offset {}, which freed {} bytes": "오프셋 {1}까지 로그를 컴팩션하여 {2}바이트를 확보했습니다",
 
