@@ -10,6 +10,7 @@ refuses the copy, it is sent again:
 
 import asyncio
 import contextlib
+import logging
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final, get_args
@@ -33,6 +34,8 @@ REFUSED: Final = TOO_LARGE | {ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMEST
 
 class CopyProducer(Producer):
     """A producer that lets no broker create a topic."""
+
+    _FAILED_ABORT_LEVEL = logging.DEBUG
 
     def __init__(
         self, compression_type: CompressionName, *, idle_patience_ms: int = LATE_MS, **options: Any

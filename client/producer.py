@@ -87,6 +87,9 @@ MAX_TIMESTAMP_MS: Final = 2**63 - 1
 class Producer(Client["_Running"]):
     """Writes records; one per program is enough, since all tasks of its event loop can share it."""
 
+    _FAILED_ABORT_LEVEL = logging.WARNING
+    """A worker's own producers log less: the user has opened no transaction, and need not act."""
+
     @suggest_keywords
     def __init__(
         self,
@@ -559,7 +562,9 @@ class Producer(Client["_Running"]):
                     "the producer will abort it before its next transaction, "
                     "or the broker after a timeout"
                 )
-            log.warning("cannot abort the transaction: %s; %s", failure, remedy)
+            log.log(
+                self._FAILED_ABORT_LEVEL, "cannot abort the transaction: %s; %s", failure, remedy
+            )
         else:
             if may_have_timed_out and isinstance(error, KafkaError):
                 raise sender.timed_out() from error
@@ -574,7 +579,8 @@ class Producer(Client["_Running"]):
         except ProducerFenced:
             pass  # The cluster has aborted it.
         except (KafkaError, TimeoutError) as error:
-            log.warning(
+            log.log(
+                self._FAILED_ABORT_LEVEL,
                 "cannot abort the transaction: %s; the broker will abort it after a timeout",
                 str(error) or "close() timed out",
             )

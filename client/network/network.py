@@ -136,6 +136,8 @@ class Network:
         """
         self._late_at_ms: dict[str, int] = {}
         """When the broker at each HOST:PORT was last found to be late."""
+        self._reached: set[str] = set()
+        """Each HOST:PORT to which this client has ever connected."""
         self._random = random
         self._channels: dict[tuple[int, Lane], Channel] = {}
         self._wakeup = Wakeup(self.loop)
@@ -533,6 +535,7 @@ class Network:
             self.retry_log.note_failed_connection(channel and channel.error)
             self.request_refresh()
         elif channel is not None and channel.connection is not None:
+            self._reached.add(channel.connection.address)
             self.retry_log.note_reached(channel.connection.address)
         self._notify()
 
@@ -620,7 +623,9 @@ class Network:
         failed = f"could not be reached ({error or 'no connection so far'})"
         if node_id < CONTROLLER:
             return f"{where} {failed}"
-        remedy = "check that it runs and what address it advertises"
+        remedy = "check that it runs"
+        if where not in self._reached:
+            remedy += " and what address it advertises"
         return f"broker {node_id} advertises {where}, which {failed}; {remedy}"
 
 

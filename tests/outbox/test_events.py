@@ -17,8 +17,10 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from minikafka import ConfigResource, KafkaTimeout, sync
 from minikafka.client.network import network
+from minikafka.client.produce.transactional_sender import TransactionalSender
 from minikafka.django_backend.models import OutboxJob
 from minikafka.tasks import Queue
+from minikafka.tasks.cluster import Overrides
 from minikafka.tasks.outbox import backlog as backlogs
 from minikafka.tasks.outbox import database, event_relay, held_back, lease
 from minikafka.tasks.outbox.event import MAX_EVENT_BYTES, Event
@@ -335,3 +337,15 @@ def test_the_backlog_has_every_row_that_waits_and_warns_of_old_ones(app, shared_
     app.drain(), app.drain_events()
     assert count() == [(0, 0), (1, 0), (0, 0)]
     assert ".relay" not in backlog.waiting
+
+
+async def test_a_sender_that_cannot_abort_gives_no_warning(shared_broker, caplog):
+    shared_broker.create_topic(topic := uuid.uuid4().hex, 1)
+    with Queues(shared_broker):
+        sender = EventSender(Overrides.for_all, topic)
+    await sender.start()
+    await sender.send([Event.create(topic, b"", None, None)])
+    with mock.patch.object(TransactionalSender, "abort", side_effect=KafkaTimeout()) as abort:
+        await sender.close()
+    assert abort.called
+    assert [each for each in caplog.records if "abort the transaction" in each.message] == []

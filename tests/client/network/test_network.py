@@ -215,6 +215,21 @@ async def test_an_error_names_an_unreachable_advertised_address():
         await network.close()
 
 
+@pytest.mark.parametrize("was_reached", [False, True])
+async def test_only_an_address_that_has_never_worked_is_suspected(was_reached):
+    async with ScriptedBroker() as broker, ScriptedBroker() as gone:
+        Cluster(broker, gone)
+        network = network_of(address_of(broker))
+        await network.start()
+        if was_reached:
+            (await network.connection(2, 5000)).abort("the broker stops")
+        await gone.stop()
+        with pytest.raises(KafkaTimeout) as raised:
+            await network.connection(2, 50)
+        await network.close()
+    assert ("what address" in str(raised.value)) is not was_reached
+
+
 async def test_fetches_have_their_own_connection(network):
     plain = await network.connection(1, 5000)
     while (poll := network.ready(1, Lane.FETCHES)) is None:
