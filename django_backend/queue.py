@@ -5,9 +5,10 @@ import sys
 import traceback
 from collections.abc import Generator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, contextmanager
+from contextvars import ContextVar
 from datetime import datetime
 from functools import cache, partial
-from typing import Any, cast
+from typing import Any, Final, cast
 
 from asgiref.sync import async_to_sync, sync_to_async
 from django.db import DEFAULT_DB_ALIAS, connections
@@ -20,10 +21,8 @@ from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
 from ..client.work.failure_report import drop_outer_frames
 from ..client.work.handler import (
-    NotCalled,
     Pause,
     Postpone,
-    Reject,
     Retry,
     current_attempt,
     decision_of,
@@ -32,6 +31,7 @@ from ..client.work.service import default_client_id
 from ..tasks.calling import UnknownTask, call_task
 from ..tasks.cluster import Overrides
 from ..tasks.formats import instructions
+from ..tasks.formats.attempts import unknown_count_of
 from ..tasks.hooks import hook_arguments
 from ..tasks.job import Job
 from ..tasks.kit_brokers import are_kit_brokers
@@ -41,6 +41,7 @@ from ..tasks.outbox.relay import Relay, never_held_us
 from ..tasks.outbox.store import Entry
 from ..tasks.queue import Queue
 from ..tasks.task import Task
+from ..tasks.tries import tries_after
 from .database import DjangoDatabase
 from .event_loop import shared_loop, using_shared_loop
 from .failure_log import reporting_failure
@@ -48,6 +49,9 @@ from .framework import BaseTaskBackend, base, signals
 from .task_modules import warn_if_not_imported
 
 Status = base.TaskResultStatus
+
+_UNKNOWN_COUNT: Final = ContextVar("unknown_count", default=0)
+"""How often the running job has not fitted the task of a worker before."""
 
 
 class DjangoQueue(Queue):
@@ -126,6 +130,11 @@ class DjangoQueue(Queue):
         with _like_a_request():
             self._attempt(task, job)
 
+    def handle(self, record: ConsumerRecord) -> object:
+        """Run the job in a record: the handler of this queue's workers."""
+        _UNKNOWN_COUNT.set(unknown_count_of(record))  # Each call of a handler has its own context.
+        return super().handle(record)
+
     async def ahandle(self, record: ConsumerRecord) -> object:
         """Run a job with its async code in the running loop, and its queries in a thread."""
         return await sync_to_async(self.handle)(record)
@@ -151,10 +160,11 @@ class DjangoQueue(Queue):
     def _is_final(self, error: BaseException, job: Job) -> bool:
         """Return whether the worker gives the job up after this exception."""
         decision = decision_of(error)
-        if isinstance(decision, Pause | Postpone | NotCalled):  # These use no attempt.
+        if isinstance(decision, Pause | Postpone):  # These can be repeated without limit.
             return False
-        is_last_attempt = current_attempt() >= self.limits_of(job.task).max_attempts
-        return is_last_attempt or isinstance(decision, Reject)
+        limits = self.limits_of(job.task)
+        tries = tries_after(current_attempt(), _UNKNOWN_COUNT.get(), limits, decision)
+        return tries.are_over(decision)
 
     def _attempt(self, task: "base.Task[..., Any]", job: Job) -> None:
         result = self._result(task, job, current_attempt())

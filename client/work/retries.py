@@ -8,7 +8,7 @@ from collections.abc import Coroutine
 from dataclasses import dataclass
 from typing import Any, ClassVar, NamedTuple, Protocol
 
-from .handler import Decision
+from .handler import Decision, Reject
 from .in_flight import Work
 from .pauses import Backoff
 
@@ -21,6 +21,10 @@ class Tries(NamedTuple):
     backoff: Backoff
     are_attempts: bool = True
     """False if these tries do not use up attempts, because the worker lacked the job's task."""
+
+    def are_over(self, decision: Decision | None) -> bool:
+        """Return whether the worker gives the record up after a failure with this decision."""
+        return self.made >= self.allowed or isinstance(decision, Reject)
 
     def delay_s(self) -> float:
         """Return the backoff before the next try."""

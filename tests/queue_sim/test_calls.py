@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 
-from minikafka.tasks.worker import delayed_retries, jobs_in_flight
+from minikafka.tasks import tries
+from minikafka.tasks.worker import jobs_in_flight
 
 from . import episodes
 from .history import FIRST_SUSPECT_DELIVERY, Kind
@@ -32,7 +33,7 @@ def test_an_old_worker_uses_no_attempt(share):
 
 
 def test_a_task_that_no_worker_knows_ends_as_a_dead_letter(monkeypatch):
-    monkeypatch.setattr(delayed_retries, "UNKNOWN", delayed_retries.Limits(5, 0.1, 0.1))
+    monkeypatch.setattr(tries, "UNKNOWN", tries.Limits(5, 0.1, 0.1))
 
     async def story(world: QueueWorld) -> None:
         WorkerProgram(world, is_old=True)

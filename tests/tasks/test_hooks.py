@@ -9,11 +9,11 @@ import pytest
 
 from minikafka import ShareConsumer, sync
 from minikafka.client.work.runners import Tasks
-from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job
+from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job, tries
 from minikafka.tasks.formats.hook_log import TopicEnds, parse_checkpoint
 from minikafka.tasks.hooks import hook_jobs
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
-from minikafka.tasks.worker import delayed_retries, hook_sender
+from minikafka.tasks.worker import hook_sender
 
 from ..waiting import DEADLINE_S
 
@@ -134,7 +134,7 @@ async def test_a_hook_runs_although_an_old_worker_has_given_its_job_up(name, que
     [letter] = queues.dead_letters(old)
     await new.aenqueue_many(hook_jobs(letter, new.hooks))
     with monkeypatch.context() as like_0_5:
-        like_0_5.setattr(delayed_retries, "UNKNOWN", old.limits)
+        like_0_5.setattr(tries, "UNKNOWN", old.limits)
         like_0_5.setattr(hook_sender.HookSender, "_declare", lambda _: asyncio.sleep(0))
         assert await queues.arun(old) == (0, 0, 1)
     assert [len(hook_jobs(each, new.hooks)) for each in queues.dead_letters(old)] == [1, 1]
