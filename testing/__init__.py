@@ -14,6 +14,7 @@ queues          sends the jobs of an application to such a broker, lists them an
 queue_names     finds one of its queues by name
 queue_run       one such run: workers that hand each job to the test
 queue_ticks     the ticks of schedules in such a run
+outboxes        empties the outboxes in such a run
 environment     the variables through which the application finds that broker
 broker          one broker: started, paused, stopped or killed; child is its process
 cluster         several brokers that know each other

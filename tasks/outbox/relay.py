@@ -26,12 +26,13 @@ from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Se
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, TypeVar
+from weakref import WeakKeyDictionary
 
 from ...client.blocking.background_loop import background_loop
 from ...client.work.failure_report import describe
 from ...client.work.real_time import monotonic_s
 from ...protocol.errors import KafkaError
-from ..cluster import now_s
+from ..cluster import Overrides, QueueCluster, now_s
 from ..job import InvalidJob, Job
 from ..sending import Sender
 from .database import Database
@@ -100,6 +101,11 @@ class Relay:
         self.database = database
         self.store = Store(database, queue)
         self.report = Reports(f"queue {queue!r}", database, lambda: senders(None).cluster)
+        self.left_in_test = WeakKeyDictionary[QueueCluster, dict[Entry, int | None]]()
+        """For each cluster of the test kit, the rows that `hand_over` has left to the workers.
+
+        A row in a test's transaction has the id of the thread that can see it; others have None.
+        """
         self._may_send = may_send
         self._senders = senders
         self._undeleted: dict[int, _Hold] = {}
@@ -119,9 +125,21 @@ class Relay:
                 self._delete_earlier()
                 for keys in batches(entries):
                     self._move(keys, sender, None)
+                return
         except Exception as error:  # noqa: BLE001 - drivers raise their own
             self._rest = sender, now_s() + REST_S
             self.report("workers will send the new jobs", error)
+        if (kit := Overrides.for_all) is not None:
+            thread = threading.get_ident() if self.database.is_in_test_case() else None
+            self.left_in_test.setdefault(kit, {}).update(dict.fromkeys(entries, thread))
+
+    def take_over(self, entries: Iterable[Entry]) -> None:
+        """For the test kit: send these rows, even if they are held; raises as `sweep` does."""
+        self._delete_earlier()
+        for keys in batches(entries):
+            self.store.hold(keys, SENT_US - 1, never_held_us())
+            self._move(keys, self._senders(None), None)
+        self._rest = None, 0.0
 
     def sweep(self, stop: threading.Event | None = None) -> bool:
         """Send a batch of the rows that no relay has reserved; return whether there were any.

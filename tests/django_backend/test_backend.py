@@ -8,6 +8,8 @@ import threading
 import uuid
 from contextlib import ExitStack, closing
 from datetime import datetime, timedelta
+from functools import partial
+from pathlib import Path
 from unittest import mock
 
 import django
@@ -21,6 +23,7 @@ from django.test import TestCase, override_settings, utils
 from django.utils import timezone
 from django.utils.log import AdminEmailHandler
 
+from minikafka import KafkaTimeout
 from minikafka.django_backend import outbox
 from minikafka.django_backend.backend import TASK_HOOKS, KafkaBackend
 from minikafka.django_backend.framework import base, signals, task_backends
@@ -29,9 +32,9 @@ from minikafka.django_backend.models import OutboxJob
 from minikafka.django_backend.schedules import schedule
 from minikafka.django_backend.task_modules import import_tasks
 from minikafka.sync import AdminClient
-from minikafka.tasks import Job, UnknownTask, blocked_loop, kit_brokers
+from minikafka.tasks import Job, UnknownTask, blocked_loop, kit_brokers, tries
 from minikafka.tasks.outbox.sweeper import keep_sweeping
-from minikafka.tasks.sending import close_senders
+from minikafka.tasks.sending import Sender, close_senders
 from minikafka.testing import Queues, TestKitWarning
 
 from ..postgres import running_postgres
@@ -143,11 +146,7 @@ def test_only_committed_jobs_are_sent(database, queues, queue, here, rows):
 
 
 def test_a_run_warns_only_of_jobs_whose_transaction_never_commits(queues, queue, here, recwarn):
-    def run() -> tuple[int, int]:
-        recwarn.clear()
-        done = queues.run(queue.name).done
-        return done, [each.category for each in recwarn].count(TestKitWarning)
-
+    run = partial(run_and_warnings, queues, queue, recwarn)
     atomics = TestCase._enter_atomics()  # as `django_db` does
     try:
         with TestCase.captureOnCommitCallbacks(execute=True):
@@ -163,6 +162,54 @@ def test_a_run_warns_only_of_jobs_whose_transaction_never_commits(queues, queue,
     with transaction.atomic():
         here(note).enqueue("will commit")
         assert run() == (0, 0)
+
+
+def in_outage():
+    return mock.patch.object(Sender, "_store", side_effect=KafkaTimeout())
+
+
+def run_and_warnings(queues, queue, recwarn) -> tuple[int, int]:
+    """Return the numbers of the jobs that a run has done, and of the kit's warnings."""
+    recwarn.clear()
+    done = queues.run(queue.name).done
+    return done, [each.category for each in recwarn].count(TestKitWarning)
+
+
+def test_a_run_in_a_test_case_sends_only_what_the_hooks_have_left(queues, queue, here, recwarn):
+    atomics = TestCase._enter_atomics()
+    try:
+        with in_outage(), TestCase.captureOnCommitCallbacks(execute=True):
+            here(note).enqueue("left")
+        with in_outage():
+            assert run_and_warnings(queues, queue, recwarn) == (0, 1)
+        here(note).enqueue("never committed")
+        assert (queues.run(queue).done, calls) == (1, ["left"])
+        with utils.CaptureQueriesContext(connections["default"]) as queries:
+            queues.run(queue)
+        assert len(queries) == 0
+    finally:
+        TestCase._rollback_atomics(atomics)
+
+
+def test_a_run_warns_of_jobs_from_before_its_block(database, queues, queue, rows, recwarn):
+    envelope = Job.create(note.module_path, [1]).envelope
+    rows.create(backend=database, queue=queue.name, envelope=envelope, held_until_us=0)
+    assert run_and_warnings(queues, queue, recwarn) == (0, 1)
+
+
+def test_the_fault_test_of_the_guide_passes(shared_broker, queues, queue, here, rows):
+    example = guide_block("def test_a_lost_response").replace("default", queue.name)
+    names = {"mail": here(note)}
+    exec(example[example.index("def ") :], names)  # noqa: S102
+    names["test_a_lost_response_repeats_the_job"](shared_broker, queues)
+    assert (calls, rows.count()) == ([7, 7], 0)
+
+
+def guide_block(text: str) -> str:
+    """Return the block of code in docs/django.md that contains a text."""
+    blocks = (Path(__file__).parents[2] / "docs/django.md").read_text().split("```")[1::2]
+    [found] = [each.removeprefix("py\n") for each in blocks if text in each]
+    return found
 
 
 def test_a_manual_transaction_is_left_to_the_sweep(queues, queue, here):
@@ -291,6 +338,18 @@ def test_a_job_with_a_new_argument_fails_for_receivers_but_is_not_mailed(queues,
     queue.enqueue_many(Job.create(each.module_path, [], {"added": 1}) for each in tasks)
     assert (queues.run(queue), ends) == ((0, 2, 0), [("FAILED", TypeError)] * 2)
     assert mail.outbox == []
+
+
+def test_the_last_try_of_a_job_that_never_fits_is_mailed(
+    shared_broker, queues, queue, django_log, monkeypatch
+):
+    monkeypatch.setattr(tries, "UNKNOWN", tries.Limits(3, 3600, 3600))
+    queue.enqueue_many([Job.create(project.fail.module_path, [], {"added": 1})])
+    ends = []
+    for _ in range(3):
+        ends.append((queues.run(queue).failed, len(mail.outbox)))
+        shared_broker.clock.advance(hours=2)
+    assert ends == [(0, 0), (0, 0), (1, 1)]
 
 
 def configured(**options):

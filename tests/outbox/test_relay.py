@@ -17,7 +17,7 @@ from minikafka.tasks import QueueWorker
 from minikafka.tasks.outbox import relay, sweeper
 from minikafka.tasks.outbox.store import Entry
 from minikafka.tasks.sending import Sender, close_senders
-from minikafka.testing import Queues
+from minikafka.testing import Queues, TestKitWarning
 
 from ..django_backend.project import calls
 from ..effort import reduced
@@ -160,6 +160,19 @@ def test_in_an_outage_a_sender_waits_once_and_keeps_its_rows(app, sent):
     app.end_holds()
     app.drain()
     assert (sent(), app.rows()) == ([1, 2], [])
+
+
+@pytest.mark.long_except("django-sqlite", "session-sqlite")
+def test_the_kit_runs_the_jobs_that_an_outage_has_left(app, shared_broker):
+    with Queues(shared_broker) as queues:
+        with in_outage():
+            for number in 1, 2:  # With Django, the first row stays held, and the second is skipped.
+                with app.transaction():
+                    app.enqueue(number)
+            with pytest.warns(TestKitWarning, match=" 2 "):
+                assert queues.run(app.queue).done == 0
+        assert queues.run(app.queue).done == 2
+    assert (sorted(calls), app.rows()) == ([1, 2], [])
 
 
 @both_stores
