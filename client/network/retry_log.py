@@ -97,6 +97,11 @@ class RetryLog:
         with _process().lock:
             return self._warnings.is_lost(self._now_ms())
 
+    def is_down(self) -> bool:
+        """Return `is_lost`, but False if a connection has only just broken."""
+        with _process().lock:
+            return self._warnings.is_down(self._now_ms())
+
     def _log(self, event: Callable[[int], str | None]) -> None:
         with _process().lock:
             line = event(self._now_ms())

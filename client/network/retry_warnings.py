@@ -101,6 +101,11 @@ class RetryWarnings:
         is_silent = self._silence is not None and now_ms - self._silence.last_ms <= FORGET_AFTER_MS
         return is_silent or now_ms < self._recovering_until_ms
 
+    def is_down(self, now_ms: int) -> bool:
+        """Return `is_lost`, but False if a connection has only just broken."""
+        is_brief = self._silence is not None and self._silence.length_ms < RETRIED_WITHIN_MS
+        return now_ms < self._recovering_until_ms or (self.is_lost(now_ms) and not is_brief)
+
     def connection_failed(self, now_ms: int) -> None:
         """Note that a connection broke or did not open; the client now asks for metadata."""
         self._extend_silence(now_ms)

@@ -56,8 +56,7 @@ class Supervisor:
         """Track the failures of a worker's background work; `count` is called for each."""
         self.remedy = remedy
         """Returns the roles that the worker needs, for the message of a missing permission."""
-        self.is_cluster_lost = is_cluster_lost
-        """Returns whether the clients are reporting an outage of the worker's cluster."""
+        self._is_cluster_lost = is_cluster_lost
         self._count = count
         self._failures: dict[SideTask, _Failure] = {}
 
@@ -80,7 +79,7 @@ class Supervisor:
             last = _Failure(type(error), FIRST_BACKOFF_S / 2, now_s, now_s)
         is_outage = isinstance(error, KafkaError) and error.retriable
         backoff_s = min(2 * last.backoff_s, OUTAGE_BACKOFF_S if is_outage else MAX_BACKOFF_S)
-        if is_unavailability(error) and self.is_cluster_lost():
+        if is_unavailability(error) and self._is_cluster_lost():
             self._failures[task] = last._replace(backoff_s=backoff_s, retry_at_s=now_s + backoff_s)
             return
         is_logged = type(error) is not last.kind or now_s >= last.log_at_s

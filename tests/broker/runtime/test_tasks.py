@@ -33,7 +33,6 @@ WITHOUT_THE_RULE = {
     "network/flow.py": (1, "one connection"),
     "network/secure_connection.py": (1, "one connection"),
     "peers/brokers.py": (2, "one request, and one connection"),
-    "controller/controller.py": (2, "the time limit of one request"),
     "coordinator/coordinator.py": (1, "it sets its next timer before it does the work"),
     "group/timers.py": (2, "one deadline of one group, whose next request sets it again"),
     "group/share/service.py": (1, "one change of a group, whose next change starts it again"),

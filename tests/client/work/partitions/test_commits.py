@@ -24,6 +24,7 @@ class Group:
     """Replaces a consumer in a group: accepts, refuses or delays commits."""
 
     group_id: str | None = "g"
+    bootstrap_servers = "broker.invalid:9092"
 
     def __init__(self) -> None:
         self.committed: list[dict[TopicPartition, int]] = []
