@@ -188,7 +188,7 @@ def test_a_sweep_outlasts_the_enqueue_timeout_and_its_hold(app, sent, shared_bro
     with ThreadPoolExecutor(1) as thread, ExitStack() as stack:
         shared_broker.pause()
         stack.callback(shared_broker.resume)
-        with mock.patch.object(app.queue.relay, "report") as report:
+        with mock.patch.object(app.queue.relay.report, "delay") as report:
             sweeping = thread.submit(sweep)
             for _ in range(3):
                 count = report.call_count + 2

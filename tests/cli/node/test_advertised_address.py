@@ -8,7 +8,7 @@ import pytest
 
 from minikafka import Consumer, KafkaError, Producer
 from minikafka.cli import command
-from minikafka.client.network import reaching
+from minikafka.client.network import reaching, retry_warnings
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
@@ -57,8 +57,9 @@ def test_all_commands_print_the_same_message(
 
 
 async def test_a_producer_names_the_address_in_its_warning_and_its_error(
-    node: Broker, caplog: pytest.LogCaptureFixture
+    node: Broker, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ):
+    monkeypatch.setattr(retry_warnings, "GRACE_MS", 0)
     options = {"request_timeout_ms": 1500, "delivery_timeout_ms": 2000}
     async with Producer(bootstrap_servers=node.bootstrap_servers, **options) as producer:
         with pytest.raises(KafkaError, match="not delivered within") as caught:
