@@ -41,7 +41,7 @@ from ..tasks.outbox.relay import Relay, never_held_us
 from ..tasks.outbox.store import Entry
 from ..tasks.queue import Queue
 from ..tasks.task import Task
-from ..tasks.tries import tries_after
+from ..tasks.worker.tries import tries_after
 from .database import DjangoDatabase
 from .event_loop import shared_loop, using_shared_loop
 from .failure_log import reporting_failure

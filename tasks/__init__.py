@@ -15,7 +15,6 @@ queue       Queue, which applications declare
 task        Task, which makes jobs
 functions   inspects the function of a task
 calling     calls that function, and recognizes a job for another version of it
-tries       how often a job is tried
 job         one call of a task, and its envelope
 arguments   what JSON can carry
 hooks       what is called for a dead letter
