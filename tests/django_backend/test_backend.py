@@ -32,9 +32,10 @@ from minikafka.django_backend.models import OutboxJob
 from minikafka.django_backend.schedules import schedule
 from minikafka.django_backend.task_modules import import_tasks
 from minikafka.sync import AdminClient
-from minikafka.tasks import Job, UnknownTask, blocked_loop, kit_brokers, tries
+from minikafka.tasks import Job, UnknownTask, blocked_loop, kit_brokers
 from minikafka.tasks.outbox.sweeper import keep_sweeping
 from minikafka.tasks.sending import Sender, close_senders
+from minikafka.tasks.worker import tries
 from minikafka.testing import Queues, TestKitWarning
 
 from ..postgres import running_postgres

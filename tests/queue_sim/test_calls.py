@@ -4,8 +4,7 @@ import asyncio
 
 import pytest
 
-from minikafka.tasks import tries
-from minikafka.tasks.worker import jobs_in_flight
+from minikafka.tasks.worker import jobs_in_flight, tries
 
 from . import episodes
 from .history import FIRST_SUSPECT_DELIVERY, Kind

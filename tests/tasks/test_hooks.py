@@ -9,11 +9,11 @@ import pytest
 
 from minikafka import ShareConsumer, sync
 from minikafka.client.work.runners import Tasks
-from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job, tries
+from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job
 from minikafka.tasks.formats.hook_log import TopicEnds, parse_checkpoint
 from minikafka.tasks.hooks import hook_jobs
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
-from minikafka.tasks.worker import hook_sender
+from minikafka.tasks.worker import hook_sender, tries
 
 from ..waiting import DEADLINE_S
 
