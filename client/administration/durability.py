@@ -39,6 +39,16 @@ async def keep_all(network: Network, topic: str, timeout_ms: int, least_ms: int 
     return bool(present)
 
 
+async def may_expire(network: Network, topic: str, timeout_ms: int) -> bool:
+    """Return whether retention may delete a topic's records; True if its configs are not readable.
+
+    Raises KafkaError.
+    """
+    [present] = await configs_of(network, [topic], timeout_ms)
+    values = {name: each.value for name, each in present.items()}
+    return not KEEP_ALL.items() <= values.items()
+
+
 async def make_durable(network: Network, topics: Iterable[str], timeout_ms: int) -> None:
     """Set `durable_configs` in the topics that exist, unless a topic has a value of its own."""
     for topic, found in (await look_up(network, topics, timeout_ms)).items():

@@ -24,7 +24,7 @@ from minikafka import (
     Worker,
     sync,
 )
-from minikafka.client.administration.configs import ConfigResource
+from minikafka.client.administration.configs import ConfigChange, ConfigResource
 from minikafka.client.administration.side_topics import KEEP_ALL
 from minikafka.client.consume import positions
 from minikafka.client.delay.steps import PARKED, PARTITION_COUNT, STEP_COUNT, delay_topic_of
@@ -325,35 +325,30 @@ async def test_a_step_is_not_read_into_memory_behind_a_job_that_waits(broker):
             await until(lambda: any(step in each.args for each in pause.mock_calls))
 
 
-@pytest.mark.parametrize("is_deleted", [False, True], ids=["moved", "lost"])
-async def test_only_jobs_that_were_deleted_before_their_move_count_as_skipped(
-    broker, caplog, is_deleted
+@pytest.mark.parametrize(
+    ("name", "value", "warnings"),
+    [("retention.ms", -1, 0), ("retention.ms", 30 * DAY_S * 1000, 1), ("retention.bytes", 1e9, 1)],
+    ids=["unlimited", "by time", "by size"],
+)
+async def test_deleted_jobs_count_as_skipped_only_if_they_may_have_expired(
+    broker, caplog, name, value, warnings
 ):
+    """A worker also deletes a moved job if a rebalance has refused its commit."""
     broker.create_topic("t")
+    async with producer_of(broker) as producer:
+        first = await (await producer.send_later("t", b"deleted", delay_s=400))
+        await (await producer.send_later("t", b"kept", delay_s=400))
+    step = TopicPartition(first.topic, first.partition)
+    async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
+        await admin.alter_group_offsets(DELAYS, {step: first.offset})
+        await admin.delete_records({step: first.offset + 1})
+        change = ConfigChange(name, str(int(value)))
+        await admin.incremental_alter_configs({ConfigResource.topic(DELAYS): [change]})
+    await asyncio.to_thread(broker.clock.advance, seconds=400)
+
     seen: list[ConsumerRecord] = []
-
-    async def send() -> TopicPartition:
-        async with producer_of(broker) as producer:
-            stored = await (await producer.send_later("t", b"job", delay_s=400))
-        return TopicPartition(stored.topic, stored.partition)
-
-    async def wait_for(count: int) -> None:
-        await asyncio.to_thread(broker.clock.advance, seconds=400)
-        await asyncio.to_thread(
-            block_until, lambda: len(seen) >= count and not broker.records(DELAYS)
-        )
-
     async with working(worker_of(broker, seen.append)):
-        await send()
-        await wait_for(1)
-        await asyncio.to_thread(broker.stop)
-        await asyncio.to_thread(broker.start)  # The worker now reads each step from its start.
-        await send()
-        await wait_for(2)
-    if is_deleted:
-        async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
-            await admin.delete_records({await send(): 3})
-    async with working(worker_of(broker, seen.append)):
-        await send()
-        await wait_for(3)
-    assert len([each for each in caplog.records if each.name == positions.log.name]) == is_deleted
+        await until(lambda: seen)
+
+    assert [record.value for record in seen] == [b"kept"]
+    assert len([each for each in caplog.records if each.name == positions.log.name]) == warnings
