@@ -14,7 +14,7 @@ from typing import Final
 
 from . import machine, runner
 from .process import ROOT, Python
-from .report import Table
+from .report import Table, marker
 from .suite import Effort, Suite
 from .suites import SUITES
 
@@ -61,7 +61,11 @@ def _parser() -> argparse.ArgumentParser:
     add("--rounds", type=int, choices=range(1, 100), metavar="N", help="default: 3")
     add("--quick", action="store_true", help="test the benchmarks, with tiny sizes")
     add("--json", type=Path, metavar="FILE", help="save the values of all rounds")
-    add("--write", action="store_true", help="replace the tables in docs/performance.md")
+    add(
+        "--write",
+        action="store_true",
+        help="replace the tables in docs/performance.md; without SUITE, run all that have one",
+    )
     return parser
 
 
@@ -79,10 +83,18 @@ def _chosen(parser: argparse.ArgumentParser, options: argparse.Namespace) -> lis
         parser.error("--write needs whole suites: no goals, --only, --without, --baseline, --quick")
     if options.json and not options.json.parent.is_dir():
         parser.error(f"--json: there is no directory {options.json.parent}")
-    suites = runner.select(SUITES, options.suites, options.only, options.without)
+    available = _with_table() if options.write else SUITES
+    if options.write and (others := {*options.suites} - {suite.name for suite in available}):
+        parser.error(f"--write: docs/performance.md has no table for {', '.join(sorted(others))}")
+    suites = runner.select(available, options.suites, options.only, options.without)
     if not suites:
         parser.error("no row is selected; see --list")
     return suites
+
+
+def _with_table() -> list[Suite]:
+    page = PAGE.read_text("utf-8")
+    return [suite for suite in SUITES if marker(suite.name) in page]
 
 
 def _python_of(path: Path, scratch: Path) -> Python:

@@ -43,11 +43,16 @@ class Table:
 
     def written_into(self, page: str) -> str:
         """Return a page with this table between its markers; raises ValueError without them."""
-        marker = f"<!-- measured: {self.suite} -->\n"
-        found = re.search(f"{re.escape(marker)}(.*?)<!-- end -->", page, re.DOTALL)
+        start = marker(self.suite)
+        found = re.search(f"{re.escape(start)}(.*?)<!-- end -->", page, re.DOTALL)
         if found is None:
-            raise ValueError(f"the page has no marker {marker.strip()}")
+            raise ValueError(f"the page has no marker {start.strip()}")
         return f"{page[: found.start(1)]}\n{self.markdown()}\n\n{page[found.end(1) :]}"
+
+
+def marker(suite: str) -> str:
+    """Return the line of a page after which the table of a suite begins."""
+    return f"<!-- measured: {suite} -->\n"
 
 
 def format_number(value: float | None) -> str:

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from minikafka.benchmarks import __main__ as command
 from minikafka.benchmarks import runner
 from minikafka.benchmarks.process import ROOT
 from minikafka.benchmarks.report import Table
@@ -104,10 +105,31 @@ def test_a_table_has_medians_and_ratios_and_replaces_only_its_own_part_of_a_page
         table.written_into("no marker")
 
 
-def test_the_page_has_one_place_for_each_suite():
-    lines = (ROOT / "docs/performance.md").read_text("utf-8").splitlines()
-    markers = [line for line in lines if line.startswith("<!-- measured: ")]
-    assert sorted(markers) == sorted(f"<!-- measured: {suite.name} -->" for suite in SUITES)
+@pytest.fixture
+def listed(monkeypatch, capsys):
+    """Return the names of the suites that the command would run with some arguments."""
+
+    def names(*arguments: str) -> list[str]:
+        monkeypatch.setattr(sys, "argv", ["benchmarks", "--list", *arguments])
+        assert command.main() == 0
+        return re.findall(r"^(\S+) ", capsys.readouterr().out, re.MULTILINE)
+
+    return names
+
+
+def test_write_runs_one_suite_for_each_table_of_the_page(listed):
+    page = (ROOT / "docs/performance.md").read_text("utf-8")
+    assert sorted(listed("--write")) == sorted(re.findall(r"<!-- measured: (\S+) -->", page))
+    assert listed("--write", "latency") == ["latency"]
+
+
+def test_a_suite_without_a_table_runs_only_without_write(listed, capsys):
+    assert listed() == [suite.name for suite in SUITES]
+    assert listed("aged") == ["aged"]
+    with pytest.raises(SystemExit) as refusal:
+        listed("--write", "latency", "aged")
+    assert refusal.value.code == 2
+    assert "aged" in capsys.readouterr().err.splitlines()[-1]
 
 
 @pytest.mark.parametrize("readme", ["README.md", "README.ko.md"])

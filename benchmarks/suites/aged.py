@@ -1,4 +1,28 @@
-"""A node with the history of a year (`tests/aged.py`) beside a young one; both grow to three."""
+"""A node with the history of a year (`tests/aged.py`) beside a young one; both grow to three.
+
+The aged node has:
+
+- a partition with a million batches of one record, from 1,000 producers and 1,000 leader epochs,
+  whose first tenth is deleted;
+- a partition with 100,000 aborted transactions;
+- 100,000 topics that were created and deleted;
+- 20,000 each of groups, share groups and transactional ids.
+
+The young node has one of each. Kafka has the same records, groups and transactional ids, but no
+deleted topics or leader changes, and its JVM is warm only for the fetches.
+
+During each operation, another client sends a Metadata request to every node each 10 ms. The table
+shows its longest wait in the CPU time that the node used meanwhile, which must stay below 250 ms,
+and by the clock, which also includes the disk and the other processes. A partition "serves" when it
+has acknowledged a record with `acks=all`. Only minikafka's starts, the fetches, the lists and the
+leader change have three rounds. From the fetches until the next start, the background verification
+is throttled, as if it had finished its pass.
+
+The rows follow the procedures of docs/operations.md and docs/production.md, without faults of disks
+or clocks. An upgrade, and each step of securing a running cluster, is a rolling restart. From "grow
+to three voters" on, the clusters have three nodes. From "replace a disk" on, nine tenths of the
+longest log are deleted.
+"""
 
 import shutil
 import signal

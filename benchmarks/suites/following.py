@@ -1,4 +1,9 @@
-"""A search through a long queue, and how late the ticks of a schedule are."""
+"""A search through a long queue, and how late the ticks of a schedule are.
+
+The search is `minikafka queue jobs mail --search 17`, with the start of its process. The jobs have
+two arguments, and were written in batches of 2 KiB. The ticks are those of a schedule that runs
+every second in two workers.
+"""
 
 import asyncio
 import contextlib

@@ -1,4 +1,14 @@
-"""Consumer groups of the consumer protocol (KIP-848), and share groups (KIP-932)."""
+"""Consumer groups of the consumer protocol (KIP-848), and share groups (KIP-932).
+
+The members are consumers of confluent-kafka. Only for the cost of heartbeats, a raw socket sends
+them, so that no client library limits their rate.
+
+While a member joins, the benchmark measures how long the consumption of each partition pauses. A
+partition gets a record every 10 ms, so a shorter pause does not show. With librdkafka, the duration
+of a join depends on the heartbeat interval.
+
+The share group works off a backlog of records of 100 bytes, and acknowledges each explicitly.
+"""
 
 import threading
 import time

@@ -1,4 +1,9 @@
-"""One node through librdkafka: throughput, latency, transactions and TLS."""
+"""One node through librdkafka: throughput, latency, transactions and TLS.
+
+In the suite `transactions`, records have 100 bytes, and the p50 and p99 are those of the commit.
+minikafka usually responds when consumers can read the records. Kafka responds earlier, but the next
+transaction may then have to wait.
+"""
 
 import time
 from functools import partial

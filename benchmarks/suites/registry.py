@@ -1,4 +1,10 @@
-"""The Schema Registry: its start, look-ups, long histories, and `produce` with a schema."""
+"""The Schema Registry: its start, look-ups, long histories, and `produce` with a schema.
+
+`minikafka registry` runs beside one broker, with Avro schemas of 1 KB. It is ready when it has read
+`_schemas`. A look-up goes over HTTP, and includes a fetch from the broker. The rows with versions
+add to the history of one subject. Those for `produce` write lines of 20 strings with an Avro
+schema, and include the start of the command.
+"""
 
 import asyncio
 import json

@@ -2,6 +2,9 @@
 
 Each round flips a bit in a full segment of the leader, which finds it in the next fetch. Traffic is
 counted on the loopback interface, so it includes that of the clients that measure the waits.
+
+Two nodes with `fsync` hold the partition. During the repair, a client of each node writes a record
+to another topic every 5 ms, with `acks=1`.
 """
 
 import os

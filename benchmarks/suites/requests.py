@@ -1,4 +1,9 @@
-"""Requests on raw sockets, beside a minimal program that does only the unavoidable work."""
+"""Requests on raw sockets, beside a minimal program that does only the unavoidable work.
+
+No client library limits these requests. The minimal program shows what the machine allows in
+Python: it receives a request, computes its checksum and writes it to a file, or answers it with
+`sendfile`. The suite `acls` runs without TLS, and with an ACL that allows the client to write.
+"""
 
 import socket
 import tempfile

@@ -1,4 +1,7 @@
-"""The cost of `Worker` with each kind of concurrency, and the lateness of delayed jobs."""
+"""The cost of `Worker` with each kind of concurrency, and the lateness of delayed jobs.
+
+The records have 100 bytes and 1,000 keys. The CPU time does not include that of child processes.
+"""
 
 import asyncio
 import time
