@@ -108,14 +108,18 @@ def _python_of(path: Path, scratch: Path) -> Python:
 
 
 def _with_baseline(suites: Sequence[Suite], python: Python) -> list[Suite]:
-    """Add a column that is the first one with another minikafka."""
+    """Repeat the first column, and that of the blocking client, with another minikafka."""
 
     def extended(suite: Suite) -> Suite:
         first, *others = suite.targets
         if not first.has_versions or first.library != "minikafka":
             return suite
-        baseline = replace(first, name="baseline", python=python)
-        return replace(suite, targets=[first, baseline, *others])
+        targets = [first, replace(first, name="baseline", python=python)]
+        for target in others:
+            targets.append(target)
+            if target.library == "minikafka.sync":
+                targets.append(replace(target, name="baseline.sync", python=python))
+        return replace(suite, targets=targets)
 
     return [extended(suite) for suite in suites]
 

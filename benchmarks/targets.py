@@ -193,7 +193,11 @@ MINIKAFKA: Final = Target(
 FSYNC: Final = replace(MINIKAFKA, name="with fsync", options={"flush": "fsync"})
 KAFKA: Final = Target("Kafka", _kafka, _kafka_version, is_jvm=True)
 TANSU: Final = Target("Tansu", _tansu, _tansu_version)
-CLIENTS: Final = tuple(
-    replace(MINIKAFKA, name=name, library=name, version=partial(installed, name))
-    for name in ("minikafka", "aiokafka", "kafka-python", "confluent-kafka")
+CLIENTS: Final = (
+    MINIKAFKA,
+    replace(MINIKAFKA, name="minikafka.sync", library="minikafka.sync"),
+    *(
+        replace(MINIKAFKA, name=name, library=name, version=partial(installed, name))
+        for name in ("aiokafka", "kafka-python", "confluent-kafka")
+    ),
 )

@@ -1,6 +1,6 @@
 """The same work with each Python client.
 
-All have acks=all, idempotence, batches of 64 KiB, a linger time of 5 ms, and otherwise their
+All have acks=all, idempotence, batches of 64 KiB, the linger time of the job, and otherwise their
 defaults. The methods of the blocking clients are coroutines too, but never await anything.
 """
 
@@ -30,6 +30,7 @@ class Job(NamedTuple):
     topic: str
     records: int = 0
     record_bytes: int = 0
+    linger_ms: int = LINGER_MS
 
 
 class Minikafka:
@@ -42,7 +43,9 @@ class Minikafka:
         from minikafka import Producer
 
         return Producer(
-            bootstrap_servers=self.job.bootstrap, batch_size_bytes=BATCH_BYTES, linger_ms=LINGER_MS
+            bootstrap_servers=self.job.bootstrap,
+            batch_size_bytes=BATCH_BYTES,
+            linger_ms=self.job.linger_ms,
         )
 
     def new_consumer(self, **options: Any) -> Any:
@@ -60,6 +63,9 @@ class Minikafka:
         for _ in range(count):
             await producer.send(topic, value)
         await producer.flush()
+
+    async def send_and_wait(self, producer: Any, value: bytes) -> None:
+        await producer.send_and_wait(self.job.topic, value)
 
     async def read_singly(self, consumer: Any, count: int) -> None:
         async for record in consumer:
@@ -82,7 +88,7 @@ class Aiokafka(Minikafka):
             bootstrap_servers=self.job.bootstrap,
             enable_idempotence=True,
             max_batch_size=BATCH_BYTES,
-            linger_ms=LINGER_MS,
+            linger_ms=self.job.linger_ms,
         )
 
     def new_consumer(self, **options: Any) -> Any:
@@ -101,7 +107,7 @@ class KafkaPython(Minikafka):
             bootstrap_servers=self.job.bootstrap,
             enable_idempotence=True,
             batch_size=BATCH_BYTES,
-            linger_ms=LINGER_MS,
+            linger_ms=self.job.linger_ms,
         )
 
     def new_consumer(self, **options: Any) -> Any:
@@ -120,6 +126,9 @@ class KafkaPython(Minikafka):
             producer.send(topic, value)
         producer.flush()
 
+    async def send_and_wait(self, producer: Any, value: bytes) -> None:
+        producer.send(self.job.topic, value).get()
+
     async def read_singly(self, consumer: Any, count: int) -> None:
         for record in consumer:
             count -= bool(record.value)
@@ -131,14 +140,44 @@ class KafkaPython(Minikafka):
         return sum([bool(record.value) for records in lists.values() for record in records])
 
 
+class Blocking(KafkaPython):
+    """minikafka's blocking client."""
+
+    def new_producer(self) -> Any:
+        from minikafka.sync import Producer
+
+        return Producer(
+            bootstrap_servers=self.job.bootstrap,
+            batch_size_bytes=BATCH_BYTES,
+            linger_ms=self.job.linger_ms,
+        )
+
+    def new_consumer(self, **options: Any) -> Any:
+        from minikafka.sync import Consumer
+
+        return Consumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
+
+    @asynccontextmanager
+    async def opened(self, client: Any) -> AsyncGenerator[Any]:
+        with client:
+            yield client
+
+    async def send_and_wait(self, producer: Any, value: bytes) -> None:
+        producer.send_and_wait(self.job.topic, value)
+
+    async def read_list(self, consumer: Any) -> int:
+        lists = consumer.getmany(POLL_MS, POLL_RECORDS)
+        return sum([bool(record.value) for records in lists.values() for record in records])
+
+
 class Confluent(KafkaPython):
     """confluent-kafka, whose consumer needs a group."""
 
     def new_producer(self) -> Any:
         from confluent_kafka import Producer
 
-        settings = {"enable.idempotence": True, "batch.size": BATCH_BYTES, "linger.ms": LINGER_MS}
-        return Producer({"bootstrap.servers": self.job.bootstrap, **settings})
+        settings = {"bootstrap.servers": self.job.bootstrap, "enable.idempotence": True}
+        return Producer(settings | {"batch.size": BATCH_BYTES, "linger.ms": self.job.linger_ms})
 
     def new_consumer(self, **options: Any) -> Any:
         from confluent_kafka import Consumer
@@ -159,6 +198,10 @@ class Confluent(KafkaPython):
                 producer.poll(POLL_MS / 1000)
         producer.flush()
 
+    async def send_and_wait(self, producer: Any, value: bytes) -> None:
+        producer.produce(self.job.topic, value)
+        producer.flush()
+
     async def read_singly(self, consumer: Any, count: int) -> None:
         while count:
             if (message := consumer.poll(1.0)) is not None:
@@ -170,6 +213,7 @@ class Confluent(KafkaPython):
 
 LIBRARIES: Final = {
     "minikafka": Minikafka,
+    "minikafka.sync": Blocking,
     "aiokafka": Aiokafka,
     "kafka-python": KafkaPython,
     "confluent-kafka": Confluent,
@@ -189,6 +233,17 @@ async def send(library: Minikafka, job: Job) -> Figures:
         await library.send(producer, 100)
         with Meter([os.getpid()]) as meter:
             await library.send(producer, job.records)
+    return _rate(meter, job)
+
+
+async def send_and_wait(library: Minikafka, job: Job) -> Figures:
+    """Wait for the acknowledgement of each record before the next one is sent."""
+    value = bytes(job.record_bytes)
+    async with library.opened(library.new_producer()) as producer:
+        await library.send(producer, 100)
+        with Meter([os.getpid()]) as meter:
+            for _ in range(job.records):
+                await library.send_and_wait(producer, value)
     return _rate(meter, job)
 
 

@@ -1,7 +1,7 @@
 """The producers and workers of four task queues, each through its task decorator.
 
 All brokers acknowledge a job when it is on disk, and all workers acknowledge it after the task.
-A job's arguments are a time and 100 characters. The task only notes when it was called.
+A job's arguments are a time and 100 characters. The task notes when it was called, and may sleep.
 """
 
 import asyncio
@@ -184,10 +184,11 @@ def enqueue_one(pipe: Pipe, queue: Place) -> bytes:
     return Minikafka(queue, _ignore).enqueue(time.monotonic(), TEXT).envelope
 
 
-def work(pipe: Pipe, queue: Place, count: int, duration_s: float | None) -> None:
+def work(pipe: Pipe, queue: Place, count: int, duration_s: float | None, job_s: float = 0) -> None:
     """Run a worker. Send None at the first job, and later the enqueue and start times of all.
 
     The measurement ends after `count` jobs, or `duration_s` after the first one.
+    Each job sleeps for `job_s`.
     """
     times_s: list[tuple[float, float]] = []
     is_first, is_second, is_last = (threading.Event() for _ in range(3))
@@ -200,6 +201,8 @@ def work(pipe: Pipe, queue: Place, count: int, duration_s: float | None) -> None
             is_second.set()
         if len(times_s) >= count:
             is_last.set()
+        if job_s:
+            time.sleep(job_s)
 
     def send_times() -> None:
         is_first.wait()

@@ -1,4 +1,4 @@
-"""minikafka's client beside other Python clients, each with a minikafka node of its own."""
+"""minikafka's two clients beside other Python clients, each with a minikafka node of its own."""
 
 from functools import partial
 from typing import Final
@@ -6,7 +6,7 @@ from typing import Final
 from .. import wire
 from ..cluster import Cluster
 from ..jobs import clients
-from ..jobs.clients import PARTITIONS, Job, Work
+from ..jobs.clients import LINGER_MS, PARTITIONS, Job, Work
 from ..process import call
 from ..suite import Case, Effort, Rounds, Suite
 from ..targets import CLIENTS
@@ -14,10 +14,18 @@ from ..targets import CLIENTS
 BATCH_BYTES: Final = 60_000
 
 
-def _fresh_topic(work: Work, records: int, size: int, cluster: Cluster, effort: Effort) -> Rounds:
+def _fresh_topic(
+    work: Work,
+    records: int,
+    size: int,
+    cluster: Cluster,
+    effort: Effort,
+    linger_ms: int = LINGER_MS,
+) -> Rounds:
+    library, records = cluster.target.library, effort.count(records)
     while True:
         with cluster.topic(PARTITIONS) as topic:
-            job = Job(cluster.target.library, cluster.bootstrap, topic, effort.count(records), size)
+            job = Job(library, cluster.bootstrap, topic, records, size, linger_ms)
             figures = call(cluster.target.python, clients.run, work, job)
         yield figures
 
@@ -45,6 +53,9 @@ SUITE: Final = Suite(
         for name, measure in {
             "`send`, 100 B": partial(_fresh_topic, clients.send, 50_000, 100),
             "`send`, 1 KiB": partial(_fresh_topic, clients.send, 30_000, 1024),
+            "send one record and wait": partial(
+                _fresh_topic, clients.send_and_wait, 2_000, 100, linger_ms=0
+            ),
             "`async for`, 100 B": partial(_full_topic, clients.read_singly, 100_000, 100, 6),
             "`getmany`, 100 B": partial(_full_topic, clients.read_lists, 100_000, 100, 6),
             "slow consumer, 100 partitions": partial(

@@ -5,7 +5,7 @@ import subprocess
 import time
 import uuid
 from collections.abc import Callable, Generator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import replace
 from functools import partial
 from statistics import median
@@ -20,13 +20,18 @@ from ..jobs.queues import FALLBACK, LIST_LENGTH, THREADS, Place
 from ..process import Child, Meter, call, child, memory_bytes
 from ..suite import Case, Effort, Rounds, Suite, percentiles
 from ..targets import FSYNC, Node, Setup, Target, installed
+from ..watcher import read_page
 
 JOBS_PER_SECOND: Final = 200
 QUIET_JOBS_PER_SECOND: Final = 100
+LONG_JOBS_PER_SECOND: Final = 2
+LONG_JOB_S: Final = 0.2
+LONG_JOBS: Final = 10
 SENDING_THREADS: Final = 8
 CALLERS: Final = 200
 BACKLOG: Final = 1_000_000
 BATCH_LENGTH: Final = 1_000
+REQUESTS_METRIC: Final = "kafka_network_requestmetrics_requests_total{"
 
 ONE_BY_ONE: Final = partial(queues.enqueue_quickly, threads=1)
 IN_THREADS: Final = partial(queues.enqueue_quickly, threads=SENDING_THREADS)
@@ -120,6 +125,52 @@ def _quiet(cluster: Cluster, effort: Effort) -> Rounds:
         }
 
 
+@contextmanager
+def _long_jobs(cluster: Cluster, count: int) -> Generator[tuple[list[int], Callable[[], None]]]:
+    """Yield the ids of a caller and an idle worker, and a function that lets them run the jobs."""
+    python = cluster.target.python
+    with (
+        _new_queue(cluster) as queue,
+        child(python, queues.work, queue, 1 + count, None, LONG_JOB_S) as worker,
+        child(python, queues.enqueue_evenly, queue, count, LONG_JOBS_PER_SECOND) as producer,
+    ):
+
+        def run() -> None:
+            producer.pipe.send(None)
+            worker.receive()
+            time.sleep(1 / LONG_JOBS_PER_SECOND)  # The last job has only started.
+
+        worker.receive()
+        time.sleep(2 / LONG_JOBS_PER_SECOND)  # The worker's start and its first job do not count.
+        yield [producer.pid, worker.pid], run
+
+
+def _ordinary_jobs(cluster: Cluster, effort: Effort) -> Rounds:
+    """Run jobs that sleep; only one round."""
+    count = effort.count(LONG_JOBS)
+    with _long_jobs(cluster, count) as (pids, run), Meter([*pids, *cluster.pids]) as meter:
+        run()
+    figures = {"CPU of all three, µs per job": meter.cpu_us(count)}
+    if cluster.target.is_kafka_compatible:
+        figures["requests per job"] = _requests_of_long_jobs(cluster.target, count) / count
+    yield figures
+
+
+def _requests_of_long_jobs(target: Target, count: int) -> float:
+    """Count all requests of caller and worker, on another node because metrics cost CPU time."""
+    with closing(Cluster(target, Setup(has_metrics=True))) as cluster:
+        cluster.start()
+        with _long_jobs(cluster, count) as (_, run):
+            before = _request_count(cluster.nodes[1])
+            run()
+            return _request_count(cluster.nodes[1]) - before
+
+
+def _request_count(node: Node) -> float:
+    lines = read_page(node, "metrics").decode().splitlines()
+    return sum(float(line.split()[-1]) for line in lines if line.startswith(REQUESTS_METRIC))
+
+
 def _idle(cluster: Cluster, effort: Effort) -> Rounds:
     """Watch a worker for 10 s, beginning 5 s after its only job; only one round."""
     python = cluster.target.python
@@ -191,5 +242,10 @@ QUIET: Final = Suite(
     [
         Case("an idle worker and its broker (one round)", _idle, warm_up_s=None),
         Case(f"{QUIET_JOBS_PER_SECOND} jobs/s, one by one", _quiet, warm_up_s=None),
+        Case(
+            f"{LONG_JOBS_PER_SECOND} jobs/s of {LONG_JOB_S * 1000:.0f} ms each (one round)",
+            _ordinary_jobs,
+            warm_up_s=None,
+        ),
     ],
 )
