@@ -20,7 +20,7 @@ PATIENCE_S: Final = 0.02
 
 Store = Callable[[Sequence[Job]], Coroutine[Any, Any, Sequence[BaseException | None]]]
 """Writes jobs, and returns the error of each; raises an error that concerns them all."""
-_Calls = list[tuple[Job, "asyncio.Future[None]"]]
+_Calls = dict["asyncio.Future[None]", Job]
 
 
 class Rounds:
@@ -34,7 +34,7 @@ class Rounds:
         self._loop = asyncio.get_running_loop()
         self._store = store
         self._on_idle = on_idle
-        self._waiting: _Calls = []
+        self._waiting: _Calls = {}
         self._running: set[object] = set()
         self._next: asyncio.Handle | None = None
 
@@ -44,7 +44,7 @@ class Rounds:
         If the future is cancelled, the job may still be sent.
         """
         result: asyncio.Future[None] = self._loop.create_future()
-        self._waiting.append((job, result))
+        self._waiting[result] = job
         if self._next is None:
             self._next = self._loop.call_later(PATIENCE_S if self._running else 0, self._begin)
         return result
@@ -52,10 +52,10 @@ class Rounds:
     def _begin(self) -> None:
         if self._next is not None:
             self._next.cancel()
-        calls = [each for each in self._waiting if not each[1].done()]
-        self._waiting, self._next = [], None
+        calls = {result: job for result, job in self._waiting.items() if not result.done()}
+        self._waiting, self._next = {}, None
         if calls:
-            task = self._loop.create_task(self._store([job for job, _ in calls]))
+            task = self._loop.create_task(self._store([*calls.values()]))
             self._running.add(task)
             task.add_done_callback(partial(self._ended, calls))
         elif not self._running:
@@ -63,7 +63,7 @@ class Rounds:
 
     def _ended(self, calls: _Calls, task: "asyncio.Future[Sequence[BaseException | None]]") -> None:
         self._running.remove(task)
-        for index, (_, result) in enumerate(calls):
+        for index, result in enumerate(calls):
             if task.cancelled():
                 result.cancel()
                 continue
