@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from ...testing.broker import Broker
-from ...tutorials.labs.burst import Burst, Plan, Report
+from ...tutorials.labs.burst import MAX_CALL_MS, Burst, Plan, Report
 from ..failure import DONE, FAILED
 from ..terminal.progress_reporter import ProgressReporter, progress_reporter
 from .results import describe_machine, results_option, run_lab, scratch_directory, write_json
@@ -54,6 +54,12 @@ def burst(rate: int, seconds: int, results: Path) -> int:
         f"{report.enqueued:,} jobs were enqueued: {report.ran:,} ran, {report.repeated:,} were "
         f"repeated, {report.lost:,} were lost."
     )
+    if report.call_p99_ms > MAX_CALL_MS:
+        click.echo(
+            f"More than 1% of the calls took over {MAX_CALL_MS} ms. The longest garbage collection "
+            f"in the sender took {report.longest_collection_ms:,.0f} ms, and the longest flush of "
+            f"a file beside the broker's data {report.longest_flush_ms:,.0f} ms."
+        )
     load = {"rate": rate, "seconds": seconds}
     write_json(results / "burst", {"machine": machine, "plan": load, "account": asdict(report)})
     return FAILED if report.lost or report.refused else DONE

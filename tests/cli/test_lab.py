@@ -91,14 +91,17 @@ def test_a_missing_jmeter_is_reported_before_the_run(minikafka: Command, tmp_pat
 
 
 def test_a_burst_loses_no_job_although_a_worker_is_killed(
-    minikafka: Command, tmp_path: Path
+    minikafka: Command, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("minikafka.cli.lab.burst.MAX_CALL_MS", -1000)  # Each call is too slow.
     load = ("--rate", "400", "--seconds", "1")
     outcome = minikafka("lab", "burst", *load, "--results", str(tmp_path))
     assert outcome.status == 0, outcome.err
     assert "kill -9" in outcome.out
     account = json.loads((tmp_path / "burst.json").read_text())["account"]
     assert (account["enqueued"], account["ran"], account["lost"]) == (400, 400, 0)
+    for pause in ("longest_collection_ms", "longest_flush_ms"):
+        assert f" {account[pause]:,.0f} ms" in outcome.out.partition("-1000 ms")[2]
 
 
 def test_the_cluster_lab_draws_each_step_and_loses_no_record(

@@ -29,6 +29,7 @@ The load of lab 1 on a task queue:
 
 burst             enqueues the jobs, kills a worker, and counts the jobs that ran
 burst_worker      one worker, which keeps a journal; a process
+pauses            the longest garbage collection and the longest flush during the burst
 
 Used by several labs:
 

@@ -7,6 +7,7 @@ service do. The time of a call counts from the moment at which it was due.
 """
 
 import asyncio
+import gc
 import math
 import time
 import uuid
@@ -22,12 +23,17 @@ from ...tasks.sending import close_senders
 from . import journal
 from .burst_worker import QueueSettings, declare
 from .child import START_TIMEOUT_S, Child, ChildFailed
+from .pauses import Pauses
 
 TEXT: Final = "x" * 100
 TICK_S: Final = 0.002
 POLL_S: Final = 0.1
 MAX_CALLS: Final = 5000
 """How many calls may be unfinished; later ones then start late."""
+MAX_CALL_MS: Final = 250
+"""The time within which 99% of the calls should return."""
+YOUNG_OBJECTS: Final = 20_000
+"""How many new objects start a garbage collection. A waiting call has about 15."""
 WARM_UP: Final = -1
 """The number of the jobs that are sent before the burst, which do not count."""
 
@@ -68,6 +74,10 @@ class Report:
     call_p99_ms: float
     drain_s: float
     """The time from the planned end of the burst until the last job ran."""
+    longest_collection_ms: float
+    """The longest garbage collection in the process that sends."""
+    longest_flush_ms: float
+    """The longest flush of a small file beside the journals, which shows if the disk stalled."""
 
 
 class Tally:
@@ -75,7 +85,7 @@ class Tally:
 
     def __init__(self, count: int) -> None:
         """Start without a call."""
-        self.enqueued = self.ran = self.missing = 0
+        self.ended = self.enqueued = self.ran = self.missing = 0
         self.last_run_s = 0.0
         self._is_enqueued = bytearray(count)
         self._runs = array("I", [0]) * count
@@ -84,6 +94,7 @@ class Tally:
     def add_call(self, number: int, duration_s: float, has_succeeded: bool) -> None:
         """Note the end of a call, which may come after the run of its job."""
         self._calls_s.append(duration_s)
+        self.ended += 1
         if has_succeeded:
             self._is_enqueued[number] = True
             self.enqueued += 1
@@ -97,19 +108,31 @@ class Tally:
             self.missing -= self._is_enqueued[number]
             self.last_run_s = max(self.last_run_s, at_s)
 
-    def report(self, end_s: float) -> Report:
+    def report(self, end_s: float, pauses: Pauses) -> Report:
         """Return the results of a burst that was planned to end at `end_s`."""
         calls_s = sorted(self._calls_s) or [0.0]
         return Report(
             enqueued=self.enqueued,
-            refused=len(self._calls_s) - self.enqueued,
+            refused=self.ended - self.enqueued,
             ran=self.ran,
             repeated=sum(runs > 1 for runs in self._runs),
             lost=self.missing,
             call_p50_ms=calls_s[len(calls_s) // 2] * 1000,
             call_p99_ms=calls_s[len(calls_s) * 99 // 100] * 1000,
             drain_s=max(0.0, self.last_run_s - end_s),
+            longest_collection_ms=pauses.collection_s * 1000,
+            longest_flush_ms=pauses.flush_s * 1000,
         )
+
+
+def _tune_collector() -> None:
+    """Tune the garbage collector of this process, as a busy web service would after its start.
+
+    A collection stops all calls, and the waiting calls give the next one more to visit. So
+    collections skip the objects that exist now, such as modules, and start less often.
+    """
+    gc.freeze()
+    gc.set_threshold(YOUNG_OBJECTS)
 
 
 class Burst:
@@ -134,22 +157,27 @@ class Burst:
         ]
         self._read_bytes = dict.fromkeys(paths, 0)
         self._tally = Tally(plan.count)
+        self._directory = directory
 
     async def measure(self) -> Report:
         """Start the workers, send the burst, and wait for its jobs; raises ChildFailed."""
+        pauses = Pauses()
         async with AsyncExitStack() as stack:
             stack.push_async_callback(asyncio.to_thread, close_senders, self._task.queue.cluster)
             for worker in self._workers:
                 stack.push_async_callback(worker.kill)
                 await worker.start()
             await self._warm_up()
+            stack.callback(gc.set_threshold, *gc.get_threshold())
+            _tune_collector()
+            await stack.enter_async_context(pauses.watching(self._directory))
             began_s = time.monotonic()
             sending = asyncio.create_task(self._send_all(began_s))
             stack.push_async_callback(asyncio.wait, [sending])
             stack.callback(sending.cancel)
             await self._follow(sending, began_s + self._plan.seconds)
         self._read_journals()
-        return self._tally.report(began_s + self._plan.seconds)
+        return self._tally.report(began_s + self._plan.seconds, pauses)
 
     async def _warm_up(self) -> None:
         """Return when each worker has run a job."""
@@ -162,7 +190,7 @@ class Burst:
                 await asyncio.sleep(POLL_S)
 
     async def _send_all(self, began_s: float) -> None:
-        room = asyncio.Semaphore(MAX_CALLS)
+        tally = self._tally
 
         async def call(number: int, due_s: float) -> None:
             has_succeeded = True
@@ -170,15 +198,15 @@ class Burst:
                 await self._task.aenqueue(number, TEXT)
             except KafkaError:
                 has_succeeded = False
-            self._tally.add_call(number, time.monotonic() - due_s, has_succeeded)
-            room.release()
+            tally.add_call(number, time.monotonic() - due_s, has_succeeded)
 
         async with asyncio.TaskGroup() as calls:
             for number in range(self._plan.count):
                 due_s = began_s + number / self._plan.rate
                 if (early_s := due_s - time.monotonic()) > 0:
                     await asyncio.sleep(max(early_s, TICK_S))
-                await room.acquire()
+                while number - tally.ended >= MAX_CALLS:
+                    await asyncio.sleep(TICK_S)
                 calls.create_task(call(number, due_s))
 
     async def _follow(self, sending: "asyncio.Task[None]", end_s: float) -> None:
