@@ -8,7 +8,7 @@ import pytest
 
 from minikafka.benchmarks import __main__ as command
 from minikafka.benchmarks import runner
-from minikafka.benchmarks.process import ROOT
+from minikafka.benchmarks.process import ROOT, Python
 from minikafka.benchmarks.report import Table
 from minikafka.benchmarks.suite import Case, Effort, Suite
 from minikafka.benchmarks.suites import SUITES
@@ -121,6 +121,13 @@ def test_write_runs_one_suite_for_each_table_of_the_page(listed):
     page = (ROOT / "docs/performance.md").read_text("utf-8")
     assert sorted(listed("--write")) == sorted(re.findall(r"<!-- measured: (\S+) -->", page))
     assert listed("--write", "latency") == ["latency"]
+
+
+def test_both_clients_and_the_burst_get_a_column_for_a_baseline():
+    python = Python(path="before")
+    suites = command._with_baseline(runner.select(SUITES, ["clients", "burst"], [], []), python)
+    libraries = [[t.library for t in suite.targets if t.python == python] for suite in suites]
+    assert libraries == [["minikafka", "minikafka.sync"], ["minikafka"]]
 
 
 def test_a_suite_without_a_table_runs_only_without_write(listed, capsys):
