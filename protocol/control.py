@@ -511,6 +511,18 @@ class LogEnd(NamedTuple):
     end_offset: int
 
 
+class EpochStart(NamedTuple):
+    """The first batch of a leader epoch in a log; `crc` is -1 if that batch is damaged.
+
+    With `is_log_start`, the epoch may have begun earlier, in records that are deleted.
+    """
+
+    epoch: int
+    offset: int
+    crc: int
+    is_log_start: bool
+
+
 @dataclass(frozen=True, slots=True)
 class ReportLogEnds:
     """A broker's replicas of partitions without a leader, to elect the longest log (KIP-966)."""
@@ -527,6 +539,9 @@ class ReportLogEnds:
     that of the batch before the last one."""
     are_empty: tuple[bool, ...] = later_field(())
     """For each log, whether it has no records. Its `last_epoch` is then that of its next record."""
+    epoch_starts: tuple[tuple[EpochStart, ...] | None, ...] = later_field(())
+    """For each log, the leader epochs that begin at or above its saved high watermark. Logs can
+    diverge only there. None if damage keeps the log from being loaded."""
 
 
 class FaultyReplica(NamedTuple):

@@ -105,9 +105,8 @@ def _longest_complete(
     # Without a known epoch since the last unclean election, a longer log may be another history.
     if end.offset > 0 and end.epoch < max(partition.unclean_epoch, 0):
         return best
-    # The eligible log may have lost its end, or a flipped bit may have lowered its last epoch. But
-    # a bit may also have raised the last epoch of a former leader, whose log is long and lacks
-    # acknowledged records.
+    # The eligible log may have lost its end. But a longer log may also be that of a former leader,
+    # and lack acknowledged records.
     longest = max(able, key=able.__getitem__)
     return longest if able[longest] > end and reports[longest].continues(reports[best]) else best
 

@@ -13,13 +13,14 @@ other replicas can fill that.
 
 A broker reports less than it has if a flipped bit has raised its last leader epoch, and then
 possibly the offset -1 (see `node.leaderless`). It notices that only if the epoch has not begun yet.
-So it also reports a *confirmed epoch*, which does not rely on the last batch alone.
+So it also reports a *confirmed epoch*, which does not rely on the last batch alone, and where its
+latest epochs begin.
 """
 
 from itertools import compress
 from typing import NamedTuple
 
-from ...protocol.control import ReportLogEnds
+from ...protocol.control import EpochStart, ReportLogEnds
 from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE, EpochAndOffset
 from .features import STORAGE_FORMAT
@@ -40,14 +41,35 @@ class Report(NamedTuple):
     is_torn: bool
     confirmed_epoch: int
     is_empty: bool
+    epoch_starts: tuple[EpochStart, ...] | None
 
     def continues(self, other: "Report") -> bool:
         """Return whether this log has all records of the other, even if a bit of an epoch flipped.
 
-        It must reach the same offset, and have the other's last epoch before its own last batch.
+        It must reach the same offset, have the other's last epoch before its own last batch, and
+        begin no epoch that contradicts the other log.
         """
-        has_epoch = other.is_empty or self.confirmed_epoch >= other.end.epoch
-        return has_epoch and self.end.offset >= other.end.offset
+        has_epoch = self.confirmed_epoch >= other.end.epoch
+        diverges = any(map(other._contradicts, self.epoch_starts or ()))
+        return self.end.offset >= other.end.offset and (
+            other.is_empty or (has_epoch and not diverges)
+        )
+
+    def _contradicts(self, start: EpochStart) -> bool:
+        """Return whether a log in which an epoch begins like this lacks a record of this log."""
+        if self.epoch_starts is None:
+            return False  # This log is not loaded, and the damage may be in its last epoch.
+        # A later epoch is not enough. Its leader may have written other records at our last
+        # offsets and failed, after which the next leader acknowledged ours (Raft, figure 8).
+        if start.epoch > self.end.epoch:
+            return start.offset < self.end.offset
+        # One leader writes all records of an epoch. If it begins differently in two logs, a flipped
+        # bit has given that epoch to one of the batches.
+        own = next((each for each in self.epoch_starts if each.epoch == start.epoch), start)
+        if own.offset == start.offset:
+            return own.crc != start.crc
+        later = own if own.offset > start.offset else start
+        return not later.is_log_start
 
 
 class LogEnds:
@@ -61,12 +83,19 @@ class LogEnds:
         """Store the report of a broker."""
         confirmed = dict(zip(report.log_ends, report.confirmed_epochs, strict=False))
         empty = set(compress(report.log_ends, report.are_empty))
+        starts = dict(zip(report.log_ends, report.epoch_starts, strict=False))
         for each in report.log_ends:
             key = each.topic_id, each.partition, report.broker_id
             end = EpochAndOffset(each.last_epoch, each.end_offset)
             epoch = confirmed.get(each, each.last_epoch)  # Earlier releases report none.
             self._reports[key] = Report(
-                report.broker_epoch, each.leader_epoch, end, report.are_torn, epoch, each in empty
+                report.broker_epoch,
+                each.leader_epoch,
+                end,
+                report.are_torn,
+                epoch,
+                each in empty,
+                starts.get(each, ()),
             )
 
     def forget(self, topic_id: bytes) -> None:

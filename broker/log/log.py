@@ -543,6 +543,14 @@ class Log:
         for header, _ in self.headers_and_markers(from_offset):
             yield header
 
+    def header_at(self, offset: int) -> BatchHeader | None:
+        """Return the first of `headers(offset)`, or None. Damage is reported, and gives None."""
+        try:
+            return next(self.headers(offset), None)
+        except CorruptLog as damage:
+            self.report(damage)
+            return None
+
     def headers_and_markers(self, from_offset: int) -> Iterator[tuple[BatchHeader, Marker | None]]:
         """Yield the same headers, each with the transaction marker in its batch, if it has one."""
         for segment in self._segments[self._index_of(from_offset) :]:

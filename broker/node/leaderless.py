@@ -10,7 +10,7 @@ import logging
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from ...protocol.control import LogEnd, ReportLogEnds
+from ...protocol.control import EpochStart, LogEnd, ReportLogEnds
 from ...protocol.control_frame import MAX_ELEMENTS
 from ...protocol.primitives import NO_EPOCH
 from ..controller.controller import Controller
@@ -32,6 +32,8 @@ TIMEOUT_MS = 5000
 FIRST_WARNING_S = 3.0
 WARNING_INTERVAL_S = 60.0
 MAX_NAMES_LOGGED = 5
+MAX_EPOCH_STARTS = 6
+"""Per log, so that a report of MAX_ELEMENTS logs fits into a frame."""
 log = logging.getLogger("minikafka.cluster")
 
 
@@ -145,6 +147,18 @@ class LeaderlessPartitions:
             return end.last_epoch  # The batches before it are deleted, and their epochs forgotten.
         return min(end.last_epoch, replica.epochs.epoch_at(last.base_offset - 1))
 
+    def _epoch_starts(self, end: LogEnd) -> tuple[EpochStart, ...] | None:
+        """Return the first batches of the leader epochs since the saved high watermark."""
+        if (replica := self._replica_of(end)) is None:
+            return None
+        starts: list[EpochStart] = []
+        for epoch, offset in replica.epochs.entries[-MAX_EPOCH_STARTS:]:
+            if replica.elections.loaded_high_watermark <= offset < end.end_offset:
+                first = replica.log.header_at(offset)
+                is_log_start = offset <= replica.log.log_start_offset
+                starts.append(EpochStart(epoch, offset, first.crc if first else -1, is_log_start))
+        return tuple(starts)
+
     async def _report(
         self, waiting: Sequence[tuple[TopicImage, PartitionImage]], has_waited: bool
     ) -> None:
@@ -169,6 +183,7 @@ class LeaderlessPartitions:
                     are_torn,
                     confirmed_epochs=tuple(map(self._confirmed_epoch, some)),
                     are_empty=tuple(map(self._is_empty, some)),
+                    epoch_starts=tuple(map(self._epoch_starts, some)),
                 )
                 await self._controller.send_request(request, TIMEOUT_MS)
 

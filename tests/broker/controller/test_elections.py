@@ -10,6 +10,7 @@ from minikafka.broker.controller.partitions import Election
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.raft.messages import NO_NODE
+from minikafka.protocol.control import EpochStart
 from minikafka.protocol.errors import ErrorCode
 
 from .story import Story, result_of
@@ -132,4 +133,31 @@ def test_the_only_batch_of_an_epoch_beats_an_eligible_log_only_if_that_is_empty(
         story.play(line)
     story.report(2, last_epoch=1, end_offset=9, are_empty=(is_empty,))
     story.report(3, last_epoch=1, end_offset=10, confirmed_epochs=(0,))
+    assert story.partition.leader == leader
+
+
+@pytest.mark.parametrize(
+    ("start", "leader"),
+    [
+        pytest.param(EpochStart(1, 5, 77, False), 3, id="the same beginning"),
+        pytest.param(EpochStart(1, 5, 78, False), 2, id="another batch"),
+        pytest.param(EpochStart(1, 4, 78, True), 2, id="an earlier beginning"),
+        pytest.param(EpochStart(1, 6, 78, False), 2, id="a later beginning"),
+        pytest.param(EpochStart(1, 6, 78, True), 3, id="a deleted beginning"),
+        pytest.param(EpochStart(2, 9, 78, False), 3, id="a later epoch after the end"),
+        pytest.param(EpochStart(2, 8, 78, False), 2, id="a later epoch before the end"),
+        pytest.param(EpochStart(2, 8, 78, True), 2, id="a later epoch at the log start"),
+    ],
+)
+def test_a_longer_log_beats_an_eligible_one_only_if_their_epochs_agree(
+    start: EpochStart, leader: int
+) -> None:
+    story = Story()
+    for line in ("fence 3", "fence 2", "crash 1"):
+        story.play(line)
+    story.register(2, has_crashed=True)
+    for line in ("unfence 1", "unfence 2", "unfence 3", "log 1 0 5"):
+        story.play(line)
+    story.report(2, last_epoch=1, end_offset=9, epoch_starts=((EpochStart(1, 5, 77, False),),))
+    story.report(3, last_epoch=start.epoch, end_offset=12, epoch_starts=((start,),))
     assert story.partition.leader == leader
