@@ -28,9 +28,11 @@ class Elections:
     """
 
     __slots__ = (
+        "compared_end",
         "loaded_high_watermark",
         "lossy_epoch",
         "matched_epoch",
+        "refetch_offset",
         "unclean_epoch",
         "unverified_batch",
     )
@@ -51,6 +53,11 @@ class Elections:
         """The last batch of the log after a crash, if no checkpoint confirms its leader epoch.
         No checksum covers that field, and a wrong epoch could hide that the log has diverged. So a
         follower first compares this batch with the leader's."""
+        self.compared_end: tuple[int, int] | None = None
+        """The leader epoch and our end offset at the last comparison that our batch passed."""
+        self.refetch_offset: int | None = None
+        """The offset of our last batch if it cannot be compared, because the leader has compacted
+        its own. The follower removes it after the next fetch, and copies what the leader has."""
 
 
 class EndCopy(NamedTuple):

@@ -8,11 +8,14 @@ from random import Random
 import pytest
 
 from minikafka import NewTopic, Producer
+from minikafka.broker.handlers.shared.follower_fetch import FollowerFetch
 
 from .ledger import batches_from, stored
+from .test_late_replicas import cut_files
 from .test_tears import check_goes_on_at, crash, flipped, run
 
 EPOCH_BYTE = 15
+COMPACTED = {"cleanup_policy": "compact", "min_cleanable_dirty_ratio": "0.01"}
 
 
 async def send_unreplicated(nodes, value, keys, topic="orders"):
@@ -21,10 +24,14 @@ async def send_unreplicated(nodes, value, keys, topic="orders"):
             await producer.send_and_wait(topic, value, key=b"%d" % key, timestamp_ms=nodes.now_ms)
 
 
+def cut_off(nodes, node_id, *others):
+    for each in others:
+        nodes.loop.network.cut(nodes.machine(node_id).host, nodes.machine(each).host)
+
+
 async def fail_over(nodes, keys):
     """Let node 1 die with records of epoch 0 that no other has. Node 2 then leads in epoch 1."""
-    for each in (2, 3):
-        nodes.loop.network.cut(nodes.machine(1).host, nodes.machine(each).host)
+    cut_off(nodes, 1, 2, 3)
     await send_unreplicated(nodes, b"other", keys)
     nodes.machine(1).kill()
     await nodes.until(lambda: nodes.replica(2).is_leader)
@@ -33,7 +40,7 @@ async def fail_over(nodes, keys):
 
 
 def flip_last_epoch(machine, path, mask):
-    *others, last = batches_from(stored(machine.disk))
+    *others, last = batches_from(machine.disk.tree()[path])
     machine.disk.overwrite(path, b"".join([*others, flipped(last, EPOCH_BYTE, mask)]))
 
 
@@ -41,7 +48,7 @@ def flip_last_epoch(machine, path, mask):
 @pytest.mark.parametrize("end_offset", [11, 12])
 @pytest.mark.parametrize("former_end", [11, 12, 13])
 @pytest.mark.parametrize("damaged", [1, 2, 3])
-@pytest.mark.long_except("1-13-12-2", "1-12-12-1", "2-13-11-1", "3-13-11-1")
+@pytest.mark.long_except("1-13-12-2", "1-12-12-1", "2-13-11-1", "3-13-11-1", "2-11-12-1")
 def test_a_former_leader_does_not_win_with_its_unacknowledged_records(
     damaged, former_end, end_offset, min_isr
 ):
@@ -62,8 +69,28 @@ def test_a_former_leader_does_not_win_with_its_unacknowledged_records(
     run(test)
 
 
+def answer_like_release_0_6_0(monkeypatch):
+    """Let leaders answer without records for a partition whose records do not fit."""
+    read = FollowerFetch.read
+
+    def read_all(fetch):
+        answers = dict(read(fetch))
+        return [
+            (each, answers.get(each) or fetch._read(each, each.partition, 0, False))
+            for each in fetch._session.moved
+        ]
+
+    monkeypatch.setattr(FollowerFetch, "read", read_all)
+
+
+@pytest.mark.parametrize("is_leader_old", [False, True])
 @pytest.mark.parametrize("restarts_leader", [False, True])
-def test_a_follower_waits_for_an_uncommitted_batch_that_a_full_response_lacks(restarts_leader):
+def test_a_follower_waits_for_an_uncommitted_batch_that_a_full_response_lacks(
+    restarts_leader, is_leader_old, monkeypatch
+):
+    if is_leader_old:
+        answer_like_release_0_6_0(monkeypatch)
+
     async def test(nodes):
         await nodes.admin.create_topics([NewTopic("busy", replica_assignments={0: [2, 1]})])
         await nodes.fill([1, 2], segment_bytes="10000", min_insync_replicas="2")
@@ -81,3 +108,97 @@ def test_a_follower_waits_for_an_uncommitted_batch_that_a_full_response_lacks(re
         await check_goes_on_at(nodes, 11)
 
     run(test, replica_fetch_response_max_bytes=1)
+
+
+async def write_in_lost_epoch(nodes, keys):
+    """Let node 2 lead in epoch 1, and die with records from offset 10 on that no other has.
+
+    Node 3 then leads, and acknowledges a record of epoch 0 at offset 10, which node 2 never got.
+    """
+    # The producer's retry comes only after node 2 has died.
+    options = {
+        "bootstrap_servers": nodes.bootstrap,
+        "random": Random(1),
+        "retry_backoff_ms": 30_000,
+    }
+    async with Producer(**options) as producer:
+        cut_off(nodes, 1, 2)
+        sent = await producer.send("orders", b"value", key=b"10", timestamp_ms=nodes.now_ms)
+        await nodes.until(lambda: nodes.replica(3).log.flushed_offset == 11)
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(FollowerFetch, "confirm", lambda fetch: False)  # Node 3 gets no answer.
+            nodes.machine(1).kill()
+            await nodes.until(lambda: nodes.replica(2).is_leader)
+            await send_unreplicated(nodes, b"other", keys)
+            assert nodes.replica(2).log.log_end_offset == 10 + len(keys)
+            nodes.machine(2).kill()
+        nodes.loop.network.heal_all()
+        await nodes.start(1)
+        assert (await sent).offset == 10
+    await nodes.until(lambda: nodes.replica(1).high_watermark == 11)
+    assert nodes.replica(1).epochs.epoch_at(10) == 0
+
+
+async def compact_away(nodes, key):
+    """Overwrite the key whose record has the same offset, until node 3 has removed that record."""
+    for _ in range(8):
+        await nodes.producer.send_and_wait("orders", b"newer", key=b"%d" % key)
+    await nodes.until(lambda: nodes.replica(3).cleaned_offset > key + 1)
+
+
+def test_a_lowered_epoch_hides_no_record_where_the_leader_has_compacted():
+    """Otherwise the unacknowledged record would replace the acknowledged value of key 9."""
+
+    async def test(nodes):
+        await nodes.fill([1, 2, 3], **COMPACTED)
+        path = nodes.replica(2).log.segments[-1].path("log")
+        await write_in_lost_epoch(nodes, [9])
+        flip_last_epoch(nodes.machine(2), path, 0x01)
+        await compact_away(nodes, 10)
+        await nodes.start(2)
+        await nodes.until(lambda: len(nodes.replica(3).isr) == 3)
+        assert b"other" not in stored(nodes.machine(2).disk)
+
+    run(test)
+
+
+def test_a_last_batch_that_the_leader_has_compacted_is_not_reported_as_lost():
+    async def test(nodes):
+        await nodes.fill([3, 2, 1], min_insync_replicas="2", **COMPACTED)
+        crash(nodes, {}, {}, {})
+        await nodes.start(2, 3)
+        await compact_away(nodes, 9)
+        await nodes.start(1)
+        await nodes.until(lambda: len(nodes.replica(3).isr) == 3)
+        assert cut_files(nodes.machine(1)) == []
+
+    run(test)
+
+
+@pytest.mark.parametrize("min_isr", ["1", "2"])
+@pytest.mark.parametrize("is_late", [False, True])
+@pytest.mark.parametrize("count", [1, 2])
+@pytest.mark.parametrize("damaged", [None, 1, 3])
+@pytest.mark.long_except("None-2-False-2", "3-2-False-1", "1-2-True-2")
+def test_the_records_of_a_lost_epoch_replace_no_acknowledged_one(damaged, count, is_late, min_isr):
+    """The bit gives the last batch of an in-sync replica the epoch in which only node 2 wrote.
+
+    Node 2 must not win the election, with or without that bit, nor keep its records as a follower.
+    """
+
+    async def test(nodes):
+        await nodes.fill([1, 2, 3], segment_bytes="10000", min_insync_replicas=min_isr)
+        path = nodes.replica(1).log.segments[-1].path("log")
+        await write_in_lost_epoch(nodes, range(10, 10 + count))
+        for each in (1, 3):
+            nodes.machine(each).kill()
+        if damaged:
+            flip_last_epoch(nodes.machine(damaged), path, 0x01)
+        if is_late:
+            await nodes.start(1, 3)
+            await nodes.until(lambda: any(nodes.replica(each).is_leader for each in (1, 3)))
+        await nodes.start(*([2] if is_late else [1, 2, 3]))
+        await check_goes_on_at(nodes, 11, (1, 2, 3))
+        assert b"other" not in stored(nodes.machine(2).disk)
+
+    run(test)
