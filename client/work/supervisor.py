@@ -10,9 +10,9 @@ import logging
 from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple
 
-from ...protocol.errors import KafkaError
+from ...protocol.errors import ErrorCode, KafkaError
 from ..administration.remedy import Remedy, how_to_allow
-from ..network.retry_warnings import is_unavailability
+from ..network.retry_warnings import GRACE_MS, is_unavailability
 from .failure_report import describe
 
 log = logging.getLogger("minikafka.client.worker")
@@ -35,6 +35,7 @@ class SideTask(NamedTuple):
 
 class _Failure(NamedTuple):
     kind: type[BaseException]
+    since_s: float
     backoff_s: float
     retry_at_s: float
     log_at_s: float
@@ -76,10 +77,10 @@ class Supervisor:
         self._count()
         now_s, last = _now_s(), self._failures.get(task)
         if last is None or now_s > last.retry_at_s + 2 * MAX_BACKOFF_S:
-            last = _Failure(type(error), FIRST_BACKOFF_S / 2, now_s, now_s)
+            last = _Failure(type(error), now_s, FIRST_BACKOFF_S / 2, now_s, now_s)
         is_outage = isinstance(error, KafkaError) and error.retriable
         backoff_s = min(2 * last.backoff_s, OUTAGE_BACKOFF_S if is_outage else MAX_BACKOFF_S)
-        if is_unavailability(error) and self._is_cluster_lost():
+        if self._may_be_outage(error, now_s - last.since_s):
             self._failures[task] = last._replace(backoff_s=backoff_s, retry_at_s=now_s + backoff_s)
             return
         is_logged = type(error) is not last.kind or now_s >= last.log_at_s
@@ -91,7 +92,17 @@ class Supervisor:
                 exc_info=None if isinstance(error, KafkaError) else error,
             )
         log_at_s = now_s + LOG_AGAIN_S if is_logged else last.log_at_s
-        self._failures[task] = _Failure(type(error), backoff_s, now_s + backoff_s, log_at_s, True)
+        self._failures[task] = _Failure(
+            type(error), last.since_s, backoff_s, now_s + backoff_s, log_at_s, True
+        )
+
+    def _may_be_outage(self, error: Exception, failing_s: float) -> bool:
+        """Return whether an error is left to the clients, which report an outage if it lasts."""
+        # A broker that stops refuses new connections before it closes the old ones. So a side task
+        # that starts a client may fail before the running clients know of the outage.
+        if isinstance(error, KafkaError) and error.code is ErrorCode.NETWORK_EXCEPTION:
+            return failing_s < GRACE_MS / 1000 or self._is_cluster_lost()
+        return is_unavailability(error) and self._is_cluster_lost()
 
     def refused(self, what: str, error: Exception | str, result: str) -> None:
         """Count and log that a single record cannot be copied, and what has become of it."""

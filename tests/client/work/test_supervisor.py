@@ -2,7 +2,7 @@
 
 import logging
 
-from minikafka import CannotConnect, ErrorCode, KafkaError
+from minikafka import CannotConnect, ErrorCode, KafkaError, KafkaTimeout
 from minikafka.client.administration.remedy import Remedy
 from minikafka.client.work import supervisor as module
 from minikafka.client.work.supervisor import MAX_BACKOFF_S, OUTAGE_BACKOFF_S, SideTask, Supervisor
@@ -22,7 +22,7 @@ async def test_each_failure_counts_and_each_kind_is_logged_once(caplog, monkeypa
     failures = []
     supervisor = Supervisor(lambda: failures.append(1), lambda: REMEDY)
     denial = KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-    for error, backoff_s in (denial, MAX_BACKOFF_S), (CannotConnect(), OUTAGE_BACKOFF_S):
+    for error, backoff_s in (denial, MAX_BACKOFF_S), (KafkaTimeout(), OUTAGE_BACKOFF_S):
         assert not any([await supervisor.run(TASK, attempt(error)) for _ in range(10)])
         assert supervisor.backoff_s(TASK) == backoff_s
     assert [each.levelno for each in caplog.records] == [logging.ERROR, logging.WARNING]
@@ -41,7 +41,8 @@ def test_the_backoff_doubles_and_starts_again_after_a_quiet_minute(caplog, monke
     assert [each.exc_info[0] for each in caplog.records] == [KeyError] * 2
 
 
-async def test_a_failure_is_logged_only_if_an_outage_does_not_explain_it(caplog):
+async def test_a_failure_is_logged_only_if_an_outage_does_not_explain_it(caplog, monkeypatch):
+    monkeypatch.setattr(module, "GRACE_MS", 0)
     caplog.set_level(logging.INFO, module.log.name)
     is_lost = True
     supervisor = Supervisor(lambda: None, lambda: REMEDY, lambda: is_lost)
@@ -54,3 +55,13 @@ async def test_a_failure_is_logged_only_if_an_outage_does_not_explain_it(caplog)
     is_lost = False
     supervisor.failed(TASK, CannotConnect())
     assert [each.levelno for each in caplog.records] == [logging.ERROR, logging.WARNING]
+
+
+async def test_a_refused_connection_is_logged_only_if_it_outlasts_a_restart(caplog, monkeypatch):
+    """A broker that stops keeps its old connections for a while, so no client knows of it yet."""
+    supervisor, logged = Supervisor(lambda: None, lambda: REMEDY), []
+    for now_s, is_refused in (0, True), (9, True), (10, False), (11, True), (20, True), (21, True):
+        monkeypatch.setattr(module, "_now_s", lambda now_s=now_s: now_s)
+        await supervisor.run(TASK, attempt(CannotConnect() if is_refused else None))
+        logged.append(len(caplog.records))
+    assert logged == [0, 0, 0, 0, 0, 1]
