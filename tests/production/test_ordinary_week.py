@@ -53,6 +53,7 @@ def play(week: Week) -> None:
     with week.step("retry"):
         week.enqueue("old", "charge", "invoice")
         week.wait_for("invoice")
+        week.wait_for_retries()
     with week.step("look"):
         for line in ("queue list", "queue show mail", "queue jobs mail --task charge"):
             week.command(line)
@@ -81,6 +82,7 @@ def play(week: Week) -> None:
         week.stop("worker-b")
         week.wait_for("guest", "archive")
         week.work()
+        week.wait_for_retries()  # The old workers may have passed on later ticks of "archive".
         week.command("queue list")
     with week.step("shutdown"):
         week.stop("sender")

@@ -1,18 +1,23 @@
 """An application with its nodes, workers and sender as real processes, and all that they log."""
 
+import asyncio
 import os
 import re
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
 from minikafka.sync import AdminClient
+from minikafka.tasks.admin.admin import QueueAdmin
+from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.testing import Cluster
+from minikafka.transport.connector import PLAINTEXT
 
-from ..waiting import DEADLINE_S, block_until
+from ..waiting import DEADLINE_MS, DEADLINE_S, block_until
 
 APPLICATION = """
 import os
@@ -164,6 +169,23 @@ class Week:
         block_until(lambda: len(self._words("sent")) >= sent + 4, self.logs)
         self.wait_for()
         block_until(lambda: self._words("done").count("tidy") > ticks, self.logs)
+
+    def wait_for_retries(self) -> None:
+        """Wait until the cluster has no retry left, and knows that the failing job is done.
+
+        Commands rightly mention a retry until then, although its task may have run already.
+        """
+
+        async def have_ended() -> bool:
+            servers, search = self.cluster.bootstrap_servers, Search(JobQuery(task="charge"), 10)
+            options = {"connector": PLAINTEXT, "request_timeout_ms": DEADLINE_MS}
+            async with QueueAdmin(bootstrap_servers=servers, **options) as admin:
+                now_ms = int(time.time() * 1000)
+                state = await admin.describe_queue(await admin.group_of("mail"), now_ms)
+                await admin.search(state, search)
+            return not state.failing and {each.state for each in search.result()[0]} == {"done"}
+
+        block_until(lambda: asyncio.run(have_ended()), self.logs)
 
     def wait_for_replicas(self) -> None:
         """Wait until all replicas are in sync, as an operator does between two restarts."""
