@@ -32,16 +32,33 @@ def route(network):
     return lambda url: url.set(port=network.link(APPLICATION, DATABASE, (url.host, url.port))[1])
 
 
+def note_returns(monkeypatch, owner, method: str) -> threading.Event:
+    """Return an event that is set whenever a call of this method returns.
+
+    A row is gone before the response to its deletion arrives. If a test silenced that response, the
+    relay would recover on a new connection, and have nothing to report.
+    """
+    has_returned, call = threading.Event(), getattr(owner, method)
+
+    def call_and_note(*arguments):
+        result = call(*arguments)
+        has_returned.set()
+        return result
+
+    monkeypatch.setattr(owner, method, call_and_note)
+    return has_returned
+
+
 @contextmanager
 def working(app):
-    """Run the three threads that a worker has for an outbox."""
-    stop = threading.Event()
+    """Run the three threads that a worker has for an outbox; yield its two relays."""
+    stop, relays = threading.Event(), (app.queue.relay, app.service.new_relay())
     with ThreadPoolExecutor() as threads:
         running = [threads.submit(app.service.backlog.keep_counting, stop)]
-        for each in app.queue.relay, app.service.new_relay():
+        for each in relays:
             running.append(threads.submit(sweeper.keep_sweeping, each, stop))
         try:
-            yield
+            yield relays
         finally:
             stop.set()
     assert [each.exception() for each in running] == [None] * 3
@@ -72,9 +89,11 @@ def test_a_worker_reports_silent_connections_and_continues_on_new_ones(
     monkeypatch.setattr(connection_thread, "RESPONSE_S", 2)
     if app.vendor == "mysql":  # The server has to end a transaction that was cut off.
         app.sql("SET GLOBAL idle_transaction_timeout = 2")
-    with working(app):
+    with working(app) as relays:
         app.leave(0), app.commit_events(0)
-        block_until(lambda: not app.rows() and app.service.backlog.age_s < 1)
+        block_until(lambda: not app.rows())
+        swept = [note_returns(monkeypatch, each, "sweep") for each in relays]
+        block_until(lambda: all(each.is_set() for each in swept) and app.service.backlog.age_s < 1)
         if app.set_up != "pool":
             app.reconnect()
         network.silence(APPLICATION, DATABASE)
@@ -90,9 +109,10 @@ def test_a_worker_reports_silent_connections_and_continues_on_new_ones(
 @with_cases(f"session-{PSYCOPG}")
 def test_a_sender_reports_a_silent_connection(app, network, sent, monkeypatch, caplog):
     monkeypatch.setattr("minikafka.tasks.outbox.courier.IDLE_S", 3600)
+    handed_over = note_returns(monkeypatch, app.queue.relay, "hand_over")
     with app.transaction():
         app.enqueue(0)
-    block_until(lambda: not app.rows())
+    block_until(lambda: handed_over.is_set() and not app.rows())
     monkeypatch.setattr(connection_thread, "RESPONSE_S", 0.1)
     app.reconnect(), network.silence(APPLICATION, DATABASE)
     with app.transaction():
