@@ -266,6 +266,15 @@ class Sender:
             connection.on_writable = self._wakeup.set
             if connection.is_writable:
                 self._send(leader, connection, self._take(partitions))
+                self._wake_if_needed()
+
+    def _wake_if_needed(self) -> None:
+        """After a request or a response, check the batches again unless all are in flight.
+
+        A record that is sent alone then needs one check instead of three.
+        """
+        if self._accumulator.has_unsent or self._accumulator.has_gap:
+            self._wakeup.set()
 
     def _ready(self, now_ms: int) -> list[TopicPartition]:
         """Return the partitions that have a batch to send."""
@@ -291,7 +300,6 @@ class Sender:
 
     def _send(self, leader: int, connection: Connection, batches: list[ProducerBatch]) -> None:
         """Send these batches in one request."""
-        self._wakeup.set()  # The partitions may have more ready batches.
         settings = self._settings
         for batch in batches:
             batch.leader = leader
@@ -354,7 +362,6 @@ class Sender:
         if self._task is None or not self._task.is_running:
             return  # This client has closed the connection, and all batches have failed.
         self._in_flight[leader] -= 1
-        self._wakeup.set()
         if answer.cancelled() or failure is not None:
             is_ours = isinstance(failure, KafkaError)
             self._retry_lost(batches, failure if is_ours else NetworkException())
@@ -367,6 +374,7 @@ class Sender:
                 self._retry(batch, nothing, in_doubt=True)
             else:
                 self._process_result(batch, result)
+        self._wake_if_needed()
 
     def _retry_lost(self, batches: list[ProducerBatch], error: KafkaError) -> None:
         """Retry the batches of a request without a response.

@@ -73,6 +73,31 @@ async def test_a_retry_has_the_same_bytes(scripted, accident):
     assert len(set(batches)) == 1
 
 
+async def test_a_single_record_takes_one_check_of_the_batches(scripted, monkeypatch):
+    async with producer_of(scripted) as producer:
+        await producer.send_and_wait("t", b"1")
+        network, sender = producer._running.network, producer._running.sender
+        network.on_change.clear()  # A slow response would refresh the metadata, and cause a check.
+        checks, send_ready = [], sender._send_ready
+        monkeypatch.setattr(sender, "_send_ready", lambda ms: checks.append(send_ready(ms)))
+        for _ in range(10):
+            await producer.send_and_wait("t", b"1")
+        assert len(checks) == 10
+
+
+async def test_a_record_that_nobody_awaits_any_more_is_retried_before_the_next(scripted):
+    scripted.handlers[PRODUCE] = produce_with(SILENCE)
+    async with producer_of(scripted) as producer:
+        waiting = asyncio.create_task(producer.send_and_wait("t", b"1"))
+        await until(lambda: batches_of(scripted))
+        waiting.cancel()
+        second = await producer.send("t", b"2")
+        scripted.hang_up()
+        await second
+        assert waiting.cancelled()
+    assert [next(iterate(each)).value for each in batches_of(scripted)] == [b"1", b"1", b"2"]
+
+
 async def test_a_request_without_response_is_retried_on_a_new_connection(scripted):
     scripted.handlers[PRODUCE] = produce_with(SILENCE)
     async with producer_of(scripted, request_timeout_ms=100) as producer:
