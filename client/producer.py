@@ -337,7 +337,7 @@ class Producer(Client["_Running"]):
             if partition is None:
                 count = len(known.partitions)
                 partition = self._partitioner.partition(topic, key, count, known.available)
-            pairs = _pairs(headers) if headers else ()
+            pairs = header_pairs(headers) if headers else ()
             if running.waiting:
                 result, batch = NO_ROOM, None  # Earlier calls come first.
             else:
@@ -418,7 +418,7 @@ class Producer(Client["_Running"]):
                 count = len(known.partitions)
                 partition = self._partitioner.partition(topic, key, count, known.available)
             job = delay_steps.DelayedRecord(
-                topic, partition, key, value, _pairs(headers or ()), due_ms
+                topic, partition, key, value, header_pairs(headers or ()), due_ms
             )
             running.delay_topics.check_size(job, waits_in, self._settings.compression)
             step, pairs = delay_steps.enter_step(job, now_ms)
@@ -673,7 +673,7 @@ def _compression(name: CompressionName | None) -> int:
         raise ValueError(f"compression_type must be one of {names}, not {name!r}") from None
 
 
-def _pairs(headers: Headers) -> Sequence[RecordHeader]:
+def header_pairs(headers: Headers) -> Sequence[RecordHeader]:
     """Return headers as (name, value) pairs."""
     return tuple(headers.items()) if isinstance(headers, Mapping) else tuple(headers)
 

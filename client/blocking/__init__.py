@@ -2,4 +2,5 @@
 
 sync             the classes, with blocking methods
 background_loop  the event loop in which they run
+posting          lets a producer's `send` return without waiting for that loop
 """

@@ -64,7 +64,9 @@ class BackgroundLoop:
 
     def __init__(self) -> None:
         """Nothing runs before `start`."""
-        self.loop = GreenLoop() if are_threads_green() else new_loop()
+        self.is_green = are_threads_green()
+        """Whether the loop is a greenlet, which runs only while its callers wait."""
+        self.loop = GreenLoop() if self.is_green else new_loop()
         self.callbacks = CallbackThread()
         self.logs = CallbackThread()
         self.locked_futures: set[object] = set()

@@ -12,7 +12,9 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
   are also logged, since a script may never check its futures. After a timeout of `result`, the
   record may still be written. `ShareConsumer.acknowledge` returns nothing: call `commit`.
 - Each call passes through another thread, which takes a tenth of a millisecond or more. `send_many`
-  and `getmany` do this once for many records.
+  and `getmany` do this once for many records. `Producer.send` does not wait for that thread if the
+  record consists of `bytes`, has less than 16 KiB, and finds room in the buffer. It does wait if
+  the producer has a serializer, a partitioner function or a `transactional_id`, and with gevent.
 - All classes are thread-safe. A consumer hands each record to one thread only. If several threads
   read from it, auto-commit also covers records that some of them are still processing. To lose
   none after a crash, use a consumer for each thread.
@@ -22,7 +24,7 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
   before those of earlier records.
 - Serializers, deserializers and partitioners run in the thread of the background loop. A blocking
   call from there would wait for itself, so it raises RuntimeError. If they block the thread for 30
-  seconds, all calls raise KafkaTimeout.
+  seconds, all calls that wait for it raise KafkaTimeout.
 - Ctrl-C interrupts a call, and the client remains usable. An interrupted read skips no record. If
   threads share the consumer, they may get some records twice.
 
@@ -64,6 +66,7 @@ from ..produce.delivery import Delivery
 from ..record import ConsumerRecord, RecordMetadata, ShareRecord
 from ..work.dead_letters import topic as dead_letters
 from .background_loop import BackgroundLoop, background_loop, end_process, log_outside_loop
+from .posting import PostingProducer
 
 __all__ = ["AdminClient", "Cluster", "Consumer", "DeadLetterTopic", "Producer", "ShareConsumer"]
 log = logging.getLogger(__name__)
@@ -223,7 +226,7 @@ class Producer:
 
     @same_options(producer.Producer)
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.asyncio_client = producer.Producer(*args, **kwargs)
+        self.asyncio_client = PostingProducer(*args, **kwargs)
         self.background = background_loop()
         self._logged: BaseException | None = None
 
@@ -255,14 +258,15 @@ class Producer:
         raises KafkaTimeout. Raises MessageTooLarge, and ValueError for an unknown partition.
         """
 
-        async def send() -> Future[RecordMetadata]:
-            delivery = await self.asyncio_client.send(
-                topic, value, key, headers, partition, timestamp_ms
-            )
-            return _RecordFuture(delivery, self.background, log_error)
+        async def send() -> None:
+            future.follow(await self.asyncio_client.send(*record))
 
-        log_error = self._prepare_send()
-        return self.background.run(send())
+        record = (topic, value, key, headers, partition, timestamp_ms)
+        future = _RecordFuture(self.background, self._prepare_send())
+        self.background.check_caller()
+        if self.background.is_green or not self.asyncio_client.post(*record, future.follow):
+            self.background.run(send())
+        return future
 
     def send_many(
         self, topic: str, values: Iterable[Any], key: Any = None, partition: int | None = None
@@ -271,7 +275,7 @@ class Producer:
 
         async def send() -> list[Future[RecordMetadata]]:
             deliveries = await self.asyncio_client.send_many(topic, listed, key, partition)
-            return [_RecordFuture(each, self.background, log_error) for each in deliveries]
+            return [_RecordFuture(self.background, log_error).follow(each) for each in deliveries]
 
         listed = list(values)  # in this thread, because an iterator may block, or call a client
         log_error = self._prepare_send()
@@ -297,7 +301,7 @@ class Producer:
             delivery = await self.asyncio_client.send_later(
                 topic, value, key, headers, partition, delay_s=delay_s, at=at
             )
-            return _RecordFuture(delivery, self.background, log_error)
+            return _RecordFuture(self.background, log_error).follow(delivery)
 
         log_error = self._prepare_send()
         return self.background.run(send())
@@ -350,16 +354,17 @@ class _RecordFuture(Future[RecordMetadata]):
     """The result of a delivery, for which any thread can wait."""
 
     def __init__(
-        self,
-        delivery: Delivery,
-        background: BackgroundLoop,
-        log_error: Callable[[BaseException], None] | None,
+        self, background: BackgroundLoop, log_error: Callable[[BaseException], None] | None
     ) -> None:
         super().__init__()
         self._background = background
         self._log_error = log_error
         self.set_running_or_notify_cancel()
+
+    def follow(self, delivery: Delivery) -> Self:
+        """In the loop: arrange to get the result of this delivery."""
         delivery.add_done_callback(self._copy_result)
+        return self
 
     def add_done_callback(self, fn: Callable[[Future[RecordMetadata]], object]) -> None:
         """Call `fn` in the thread for callbacks, or at once if the record has its result."""

@@ -270,13 +270,15 @@ class Accumulator:
         value: bytes | None,
         headers: Sequence[RecordHeader],
         now_ms: Callable[[], int],
+        has_room: bool = False,
     ) -> tuple[int, ProducerBatch | None]:
         """Append a record; return the result and its batch.
 
         The result is ADDED, BATCH_OPENED or BATCH_FULL; or NO_ROOM or TOO_LARGE, without a batch.
         Small batches with the bytes of a full one also count as BATCH_FULL (KIP-794).
         Raises TypeError for a key, value or headers of the wrong type, and OverflowError for a
-        timestamp of more than 64 bits; nothing is appended then.
+        timestamp of more than 64 bits; nothing is appended then. With `has_room`, the caller has
+        checked the memory, and the result is never NO_ROOM.
 
         This runs for every record: it calls few functions, and reads the clock only to open a
         batch.
@@ -287,7 +289,9 @@ class Accumulator:
         settings = self.settings
         if room > settings.max_record_bytes:
             return TOO_LARGE, None
-        if self.buffered_bytes + room > settings.buffer_memory_bytes and self.buffered_bytes:
+        if self.buffered_bytes + room > settings.buffer_memory_bytes and (
+            self.buffered_bytes and not has_room
+        ):
             self.close_open()
             return NO_ROOM, None
         queue = self._queues.get((topic, partition))
@@ -604,7 +608,8 @@ def _first_not_in_flight(queue: _Queue) -> ProducerBatch | None:
 
 def record_bytes(key: bytes | None, value: bytes | None, headers: Sequence[RecordHeader]) -> int:
     """Return an upper bound for the record's size; `append` contains the same calculation."""
-    return RECORD_OVERHEAD_BYTES + len(key or b"") + len(value or b"") + _headers_bytes(headers)
+    headers_bytes = _headers_bytes(headers) if headers else 0
+    return RECORD_OVERHEAD_BYTES + len(key or b"") + len(value or b"") + headers_bytes
 
 
 def _headers_bytes(headers: Sequence[RecordHeader]) -> int:

@@ -18,7 +18,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Final
+from typing import Final, cast
 
 from ...protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from ...protocol.api.produce import (
@@ -39,7 +39,7 @@ from ..lifecycle.tasks import BackgroundTask, task_error
 from ..network.metadata import error_code_of
 from ..network.network import Network, Signal, Wakeup, resolve
 from ..network.reactions import INIT_PRODUCER_ID, PRODUCE, Reaction
-from .accumulator import NO_OFFSET, Accumulator, ProducerBatch
+from .accumulator import ADDED, NO_OFFSET, Accumulator, ProducerBatch
 from .delivery import Delivery
 
 log = logging.getLogger(__name__)
@@ -122,6 +122,19 @@ class Sender:
         finally:
             timer.cancel()
             self._append_waiting()  # The next record may fit, although this one did not.
+
+    def append_posted(self, record: Record) -> Appended:
+        """Append a valid record for which another thread has found room; its `send` has returned.
+
+        If the producer has stopped since then, the record fails like those that were in the buffer.
+        """
+        result, batch = self._accumulator.append(*record, self._network.now_ms, has_room=True)
+        batch = cast(ProducerBatch, batch)
+        if self.refusal is not None:
+            self._fail_all(self.refusal)
+        elif result != ADDED:
+            self._wakeup.set()
+        return result, Delivery(batch.delivery, batch.record_count - 1)
 
     def close(self) -> None:
         """Stop; records that are not delivered fail."""

@@ -1,0 +1,118 @@
+"""Lets a blocking `send` return before the background loop has its record.
+
+    caller's thread:  post ──> returns
+    background loop:   └─────> append to the accumulator, as with any other record
+
+A record is *posted* if the asyncio `send` would neither wait nor raise for it, and would call no
+serializer or partitioner of the program. For any other record, the blocking `send` runs that method
+in the loop and waits for it. So each error is still raised by the call that caused it.
+
+The loop runs posted records and other calls in the order of their arrival. So a later `send`,
+`flush` or `close` finds the record in the buffer, and so does the end of the process. If another
+thread fills the buffer at the same moment, the posted records are appended beyond its limit.
+"""
+
+from collections.abc import Callable, Sequence
+from typing import Any, Final
+
+from ...protocol.records import RecordHeader
+from ..network.metadata import TopicInfo
+from ..produce.accumulator import BATCH_FULL, record_bytes
+from ..produce.delivery import Delivery
+from ..produce.partitioner import FunctionPartitioner
+from ..producer import MAX_TIMESTAMP_MS, NO_TIMESTAMP, Producer, header_pairs
+
+MAX_POSTED: Final = 256
+"""With so many posted records, `send` waits: a busy caller would keep the GIL from the loop."""
+MAX_POSTED_RECORD_BYTES: Final = 16 << 10
+"""Each posted record counts as this much buffer memory, so that threads need no shared total."""
+
+_IMMUTABLE: Final = (bytes, type(None))
+"""The program could change a bytearray before the loop has copied it."""
+
+OnAppended = Callable[[Delivery], object]
+
+
+class PostingProducer(Producer):
+    """The producer behind a blocking one."""
+
+    def __init__(self, *args: Any, **options: Any) -> None:
+        """The options are those of a Producer."""
+        super().__init__(*args, **options)
+        self._posted: set[OnAppended] = set()
+        """The callbacks of the posted records that the loop has not appended yet."""
+        has_functions = self._serializes or isinstance(self._partitioner, FunctionPartitioner)
+        # Another thread could commit the transaction while a posted record is on its way.
+        self._can_post = not has_functions and self._transactional_id is None
+
+    def post(
+        self,
+        topic: str,
+        value: Any,
+        key: Any,
+        headers: Any,
+        partition: int | None,
+        timestamp_ms: int | None,
+        on_appended: OnAppended,
+    ) -> bool:
+        """Pass a record to the loop from any thread; return False if it needs `send` instead.
+
+        The loop calls `on_appended` with the record's delivery, in the caller's context.
+        """
+        running = self._running
+        if not self._can_post or running is None or running.sender.refusal is not None:
+            return False
+        known, pairs = running.topics.get(topic), _copy_of(headers)
+        is_immutable = type(key) in _IMMUTABLE and type(value) in _IMMUTABLE
+        if known is None or pairs is None or not is_immutable:
+            return False
+        if timestamp_ms is None:
+            timestamp_ms = int(self._wall_clock() * 1000)
+        # The count is read first, because the loop lowers it after it has used the memory.
+        count, settings = len(self._posted) + 1, self._settings
+        free_bytes = settings.buffer_memory_bytes - running.accumulator.buffered_bytes
+        max_bytes = min(MAX_POSTED_RECORD_BYTES, settings.max_record_bytes)
+        if (
+            running.waiting
+            or count > min(MAX_POSTED, free_bytes // MAX_POSTED_RECORD_BYTES)
+            or record_bytes(key, value, pairs) > max_bytes
+            or not _is_within(0 if partition is None else partition, 0, len(known.partitions) - 1)
+            or not _is_within(timestamp_ms, NO_TIMESTAMP, MAX_TIMESTAMP_MS)
+        ):
+            return False
+
+        def append() -> None:
+            chosen = self._partition_of(known, key) if partition is None else partition
+            record = (topic, chosen, timestamp_ms, key, value, pairs)
+            result, delivery = running.sender.append_posted(record)
+            self._posted.discard(on_appended)
+            if result == BATCH_FULL:
+                self._partitioner.batch_full(topic)
+            on_appended(delivery)
+
+        self._posted.add(on_appended)
+        running.network.loop.call_soon_threadsafe(append)
+        return True
+
+    def _partition_of(self, topic: TopicInfo, key: bytes | None) -> int:
+        return self._partitioner.partition(topic.name, key, len(topic.partitions), topic.available)
+
+
+def _copy_of(headers: Any) -> Sequence[RecordHeader] | None:
+    """Return the headers as immutable pairs; None unless they can certainly be encoded."""
+    if type(headers) not in (dict, list, tuple):  # An iterator can be read only once.
+        return () if headers is None else None
+    pairs = header_pairs(headers)
+    return pairs if all(map(_is_header, pairs)) else None
+
+
+def _is_header(pair: Any) -> bool:
+    match pair:
+        case tuple((str() as name, bytes() | None)):
+            return name.isascii()  # Not every other string can be encoded.
+        case _:
+            return False
+
+
+def _is_within(number: object, first: int, last: int) -> bool:
+    return type(number) is int and first <= number <= last

@@ -1,0 +1,299 @@
+"""A blocking `send` that returns before the background loop has its record."""
+
+import asyncio
+import contextlib
+import itertools
+import os
+import sys
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+import pytest
+
+from minikafka import KafkaError
+from minikafka.client.blocking import posting
+from minikafka.client.blocking.background_loop import background_loop
+from minikafka.client.errors import ClientNotRunning, KafkaTimeout
+from minikafka.protocol.errors import ErrorCode, MessageTooLarge
+from minikafka.protocol.records import iterate
+from minikafka.sync import Producer
+
+from ...certificates import authority_pem, server_context
+from ...transport.scripted_broker import HANG_UP, PRODUCE, SILENCE, ScriptedBroker
+from ...waiting import DEADLINE_S
+from ..cluster import Cluster, batches_of, produce_with
+from .test_sync import Interrupt, create, finish, start
+
+
+@contextlib.contextmanager
+def serving() -> Iterator[ScriptedBroker]:
+    """Run a scripted broker that leads t-0, in the background loop."""
+    broker = ScriptedBroker({PRODUCE: produce_with()})
+    Cluster(broker)
+    background_loop().run(broker.__aenter__())
+    try:
+        yield broker
+    finally:
+        background_loop().run(broker.stop())
+
+
+@pytest.fixture
+def leader() -> Iterator[ScriptedBroker]:
+    """A broker that accepts all records."""
+    with serving() as broker:
+        yield broker
+
+
+@contextlib.contextmanager
+def producer_of(broker: ScriptedBroker, **options: object) -> Iterator[Producer]:
+    """Yield a producer that knows the topic `t`, and sends only full batches until a flush."""
+    defaults: dict[str, object] = {"linger_ms": 80_000, "retry_backoff_ms": 1}
+    with Producer(bootstrap_servers=broker.bootstrap_servers, **defaults | options) as producer:
+        producer.partitions_for("t")
+        yield producer
+
+
+@contextlib.contextmanager
+def paused_loop() -> Iterator[None]:
+    """Let the background loop run nothing that arrives during the block."""
+    may_continue = threading.Event()
+    background_loop().loop.call_soon_threadsafe(may_continue.wait)
+    try:
+        yield
+    finally:
+        may_continue.set()
+
+
+def records_of(broker: ScriptedBroker) -> list:
+    """Return the records that a broker has received, without those of repeated batches."""
+    return [record for batch in dict.fromkeys(batches_of(broker)) for record in iterate(batch)]
+
+
+def values_of(broker: ScriptedBroker) -> list[bytes]:
+    """Return the values of these records."""
+    return [record.value for record in records_of(broker)]
+
+
+def test_send_returns_without_the_loop_and_keeps_the_record_as_it_was(leader):
+    now_s, headers = [1.0], {"a": b"1", "b": None}
+    with producer_of(leader, wall_clock=lambda: now_s[0]) as producer, paused_loop():
+        first = producer.send("t", b"v", b"k", headers)
+        second = producer.send("t", None, None, [("c", b"2")], partition=0, timestamp_ms=7)
+        headers.clear()
+        now_s[0] = 2.0
+        assert not first.cancel()
+    assert (first.result(), second.result()) == (("t", 0, 50, 1000), ("t", 0, 51, 7))
+    assert [(each.key, each.value, list(each.headers)) for each in records_of(leader)] == [
+        (b"k", b"v", [("a", b"1"), ("b", None)]),
+        (None, None, [("c", b"2")]),
+    ]
+
+
+def test_posted_records_keep_their_place_among_other_calls(leader):
+    with producer_of(leader) as producer:
+        producer.send("t", b"0")
+        producer.send_many("t", [b"1"])
+        producer.send("t", b"2")
+        producer.send("t", bytearray(b"3"))
+        future = producer.send("t", b"4")
+        producer.flush()
+        assert future.done()
+        producer.send("t", b"5")
+    assert values_of(leader) == [b"%d" % number for number in range(6)]
+
+
+def test_each_thread_keeps_its_order(leader):
+    def send(name: bytes) -> None:
+        for number in range(2 * posting.MAX_POSTED):
+            producer.send("t", b"%d" % number, name)
+
+    with producer_of(leader) as producer, ThreadPoolExecutor(3) as pool:
+        list(pool.map(send, [b"a", b"b", b"c"]))
+    for name in (b"a", b"b", b"c"):
+        numbers = [int(each.value) for each in records_of(leader) if each.key == name]
+        assert numbers == list(range(2 * posting.MAX_POSTED))
+
+
+@pytest.mark.parametrize(
+    ("options", "record"),
+    [
+        ({}, {"value": bytearray(b"v")}),
+        ({}, {"key": bytearray(b"k")}),
+        ({}, {"headers": {"a": bytearray(b"1")}}),
+        ({}, {"headers": [["a", b"1"]]}),
+        ({}, {"headers": iter([("a", b"1")])}),
+        ({}, {"value": bytes(posting.MAX_POSTED_RECORD_BYTES)}),
+        ({"value_serializer": bytes}, {"value": b"v"}),
+        ({"partitioner": lambda *_: 0}, {"value": b"v"}),
+    ],
+)
+def test_send_waits_for_a_record_that_could_change_or_needs_the_programs_code(
+    leader, options, record
+):
+    with producer_of(leader, **options) as producer:
+        producer.asyncio_client._running.sender.append_posted = None  # fails a posted record
+        future = producer.send("t", **record)
+    assert future.result(DEADLINE_S).offset == 50
+
+
+@pytest.mark.parametrize(
+    ("record", "error"),
+    [
+        ({"value": "text"}, TypeError),
+        ({"key": 1}, TypeError),
+        ({"headers": {"a": "text"}}, TypeError),
+        ({"headers": {b"a": b"1"}}, TypeError),
+        ({"headers": {"\ud800": b"1"}}, TypeError),
+        ({"headers": [("a", b"1", b"2")]}, TypeError),
+        ({"headers": 1}, TypeError),
+        ({"partition": "0"}, TypeError),
+        ({"partition": -1}, ValueError),
+        ({"timestamp_ms": 1.5}, TypeError),
+        ({"timestamp_ms": -2}, ValueError),
+        ({"timestamp_ms": 2**63}, ValueError),
+        ({"value": bytes(1000)}, MessageTooLarge),
+        ({"headers": {"a": bytes(1000)}}, MessageTooLarge),
+    ],
+)
+def test_send_itself_raises_for_an_invalid_record(leader, record, error):
+    with producer_of(leader, max_request_bytes=1000) as producer, pytest.raises(error):
+        producer.send("t", **record)
+    assert values_of(leader) == []
+
+
+def test_a_full_buffer_stops_send_at_the_same_record_as_without_posting(leader):
+    leader.handlers[PRODUCE] = lambda _: SILENCE
+    with producer_of(leader, buffer_memory_bytes=100_000) as producer:
+        producer.asyncio_client._max_block_ms = 1  # only now, since it also limits the metadata
+        for _ in range(9):
+            producer.send("t", bytes(10_000))
+        with pytest.raises(KafkaTimeout):
+            producer.send("t", bytes(10_000))
+        with pytest.raises(KafkaTimeout):
+            producer.close(timeout=0)
+
+
+def test_only_a_limited_number_of_records_wait_for_the_loop(leader):
+    with producer_of(leader) as producer, paused_loop():
+        for _ in range(posting.MAX_POSTED):
+            producer.send("t", b"v")
+        assert not producer.asyncio_client.post("t", b"v", None, None, None, None, print)
+
+
+def test_a_posted_record_is_sent_although_another_thread_has_taken_its_room(leader):
+    with producer_of(leader, buffer_memory_bytes=100_000) as producer, paused_loop():
+        running = producer.asyncio_client._running
+        fill = partial(running.append, "t", 0, 0, None, bytes(99_900), (), running.now_ms)
+        background_loop().loop.call_soon_threadsafe(fill)
+        producer.send("t", bytes(1000))
+    assert list(map(len, values_of(leader))) == [99_900, 1000]
+
+
+@pytest.mark.parametrize("is_closed", [False, True])
+def test_a_posted_record_fails_like_a_buffered_one_if_the_producer_stops(leader, is_closed):
+    fatal = KafkaError.of(ErrorCode.INVALID_PRODUCER_EPOCH)
+    with Producer(bootstrap_servers=leader.bootstrap_servers, linger_ms=80_000) as producer:
+        buffered = producer.send("t", b"0")
+        sender = producer.asyncio_client._running.sender
+        with paused_loop():
+            stop = sender.close if is_closed else partial(sender._stop_for_good, fatal)
+            background_loop().loop.call_soon_threadsafe(stop)
+            posted = producer.send("t", b"1")
+        error = posted.exception(DEADLINE_S)
+        assert isinstance(error, KafkaError)
+        assert error is buffered.exception(DEADLINE_S)
+        with pytest.raises(type(error)):
+            producer.send("t", b"2")
+        with contextlib.suppress(KafkaError):
+            producer.close()
+    with pytest.raises(ClientNotRunning):
+        producer.send("t", b"3")
+
+
+def test_a_record_of_a_transaction_is_not_posted(shared_broker):
+    bootstrap = shared_broker.bootstrap_servers
+    with (
+        Producer(bootstrap_servers=bootstrap, transactional_id="posting") as producer,
+        producer.transaction(),
+    ):
+        producer.partitions_for("posted-transaction")
+        record = ("posted-transaction", b"v", None, None, None, None)
+        assert not producer.asyncio_client.post(*record, print)
+
+
+@pytest.mark.parametrize("has_tls", [False, True], ids=["plaintext", "tls"])
+def test_posted_records_are_sent_again_after_a_lost_response(monkeypatch, has_tls):
+    options = {}
+    if has_tls:
+        start_server = partial(asyncio.start_server, ssl=server_context("127.0.0.1"))
+        monkeypatch.setattr(asyncio, "start_server", start_server)
+        options = {"security_protocol": "SSL", "ssl_cadata": authority_pem()}
+    with serving() as broker, producer_of(broker, linger_ms=0, **options) as producer:
+        broker.handlers[PRODUCE] = produce_with(HANG_UP)
+        with paused_loop():
+            future = producer.send("t", b"v")
+        assert future.result(DEADLINE_S).offset == 50
+    assert len(batches_of(broker)) >= 2
+    assert values_of(broker) == [b"v"]
+
+
+@contextlib.contextmanager
+def interrupted_after(line_count: int) -> Iterator[None]:
+    """Raise Interrupt in this thread when it has run so many lines of `send` and `post`."""
+    lines = itertools.count()
+
+    def trace(frame, event, _):
+        if frame.f_code not in (Producer.send.__code__, posting.PostingProducer.post.__code__):
+            return None
+        if event == "line" and next(lines) == line_count:
+            raise Interrupt
+        return trace
+
+    before = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        yield
+    finally:
+        sys.settrace(before)
+
+
+def test_ctrl_c_at_any_line_of_send_affects_no_other_record(leader):
+    with producer_of(leader) as producer:
+        for line_count in itertools.count():
+            producer.send("t", b"%d" % line_count)
+            with contextlib.suppress(Interrupt), interrupted_after(line_count):
+                producer.send("t", b"interrupted")
+                break
+    numbers = [int(each) for each in values_of(leader) if each != b"interrupted"]
+    assert line_count > 10
+    assert numbers == list(range(line_count + 1))
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="there is no fork here")
+def test_a_record_that_is_posted_at_a_fork_is_written_once_at_the_parents_exit(shared_broker):
+    program = """
+        import os, threading, warnings
+        warnings.simplefilter("ignore", DeprecationWarning)
+        from minikafka.client.errors import ClientNotRunning
+        from minikafka.sync import Producer
+        producer = Producer(bootstrap_servers=BOOTSTRAP, linger_ms=80_000).start()
+        producer.send("posted-fork", b"v")
+        producer.flush()
+        may_continue = threading.Event()
+        producer.background.loop.call_soon_threadsafe(may_continue.wait)
+        future = producer.send("posted-fork", b"v")
+        future.add_done_callback(lambda _: print(future.result().offset))
+        if not (child := os.fork()):
+            for call in (lambda: producer.send("posted-fork", b"v"), future.result):
+                try:
+                    call()
+                except ClientNotRunning:
+                    print("refused", flush=True)
+            os._exit(0)
+        os.waitpid(child, 0)
+        may_continue.set()
+    """
+    create(shared_broker, "posted-fork")
+    assert finish(start(program, shared_broker)) == ("refused\nrefused\n1\n", "")
