@@ -38,6 +38,9 @@ LONG_RUN := $(BIN)/pytest --long -s -o faulthandler_timeout=0
 export KAFKA_LIB ?= $(HOME)/.cache/minikafka/apache-kafka-4.4.0
 # The same for Java's Avro library and Confluent's client, in tests/registry/test_java.py.
 AVRO_LIB := $(HOME)/.cache/minikafka/avro-1.12.1
+# The same for the programs of `make ecosystem`; tests/ecosystem/java.py has the same directory.
+ECOSYSTEM_LIB := $(HOME)/.cache/minikafka/ecosystem
+ECOSYSTEM_JARS := $(addprefix jars-of-,flink debezium spark spring)
 # The same for kafkajs; tests/behaviour/programs.py has the same directory.
 NODE_CLIENTS := $(HOME)/.cache/minikafka/clients
 KAFKAJS := kafkajs@2.2.4 @kafkajs/confluent-schema-registry@3.9.0
@@ -61,9 +64,10 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
-.PHONY: help check format install run demo burst test test-apps test-quick test-long test-site kills chaos streams churn databases monitoring scenarios fuzz crash damage sequences sim sim-damage sim-power sim-queue mutants mutants-draw hostile clients labs \
+.PHONY: help check format install run demo burst test test-apps test-quick test-long test-site kills chaos streams ecosystem churn databases monitoring scenarios fuzz crash damage sequences sim sim-damage sim-power sim-queue mutants mutants-draw hostile clients labs \
 	notebooks notebooks-slow readme lowest dist docs screenshots bench clean \
-	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs mysql testcontainers pyodide mermaid
+	check-format check-lint check-types check-imports check-tidy programs avro kafka kafkajs mysql testcontainers pyodide mermaid \
+	$(ECOSYSTEM_JARS)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -113,6 +117,10 @@ chaos: $(VENV)/.dev ## cause every kind of failure in a cluster, and check its r
 
 streams: $(VENV)/.dev kafka ## kill three brokers while Kafka Streams counts words, and check the counts
 	MINIKAFKA_STREAMS_KILLS=3 $(LONG_RUN) tests/chaos/test_streams.py $(ARGS)
+
+ecosystem: $(VENV)/.dev $(ECOSYSTEM_JARS) ## kill nodes under Flink, Debezium, Spark and Spring Boot, and count their records (ARGS="-k flink")
+	@$(PROGRAMS) require javac postgres
+	TESTS_DEADLINE_S=$${TESTS_DEADLINE_S:-300} $(LONG_RUN) tests/ecosystem $(ARGS)
 
 churn: $(VENV)/.dev ## kill and pause members of consumer and share groups, and check their records (ROUNDS=3)
 	MINIKAFKA_CHURN=100000 MINIKAFKA_ROUNDS=$(ROUNDS) $(LONG_RUN) tests/compat/test_churn.py \
@@ -248,6 +256,12 @@ kafka:
 	@ls "$(KAFKA_LIB)"/kafka-streams-*.jar > /dev/null 2>&1 \
 		|| { $(call fetch_jars,tests/kafka/pom.xml,$(KAFKA_LIB)); } \
 		|| echo "Apache Kafka cannot be fetched: its tests will be skipped"
+
+# The copy of pom.xml shows which versions the directory has.
+$(ECOSYSTEM_JARS): jars-of-%:
+	@cmp -s tests/ecosystem/$*/pom.xml "$(ECOSYSTEM_LIB)/$*/pom.xml" \
+		|| { rm -rf "$(ECOSYSTEM_LIB)/$*" && $(call fetch_jars,tests/ecosystem/$*/pom.xml,$(ECOSYSTEM_LIB)/$*) \
+			&& cp tests/ecosystem/$*/pom.xml "$(ECOSYSTEM_LIB)/$*"; }
 
 kafkajs:
 	@ls "$(NODE_CLIENTS)/node_modules/@kafkajs/confluent-schema-registry" > /dev/null 2>&1 \

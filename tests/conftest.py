@@ -24,6 +24,9 @@ from .waiting import with_deadline
 
 DEFAULT_LEVELS = {"": logging.WARNING, "minikafka": 0, "minikafka.client": 0}
 
+collect_ignore = ["ecosystem"]
+"""pytest runs this folder only if the command line names it, as `make ecosystem` does."""
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Declare the options that choose the tests and their effort."""
