@@ -43,6 +43,13 @@ async def progress_of(
     """Return the progress of a group in all partitions of a topic; raises KafkaError."""
     [found] = await admin.describe_topics([topic])
     names = [TopicPartition(topic, partition) for partition in range(len(found.partitions))]
+    return await progress_in(admin, group_id, names, is_share)
+
+
+async def progress_in(
+    admin: AdminClient, group_id: str, names: list[TopicPartition], is_share: bool
+) -> dict[TopicPartition, Progress]:
+    """Return the progress of a group in these partitions; raises KafkaError."""
     firsts = await admin.list_offsets(dict.fromkeys(names, EARLIEST))
     starts: dict[TopicPartition, tuple[int, int]] = {}
     if is_share:

@@ -12,13 +12,14 @@ A dead letter has a copy of its job, also one that a broker writes, so it needs 
 import asyncio
 import itertools
 import logging
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Sequence
 from typing import Final
 
 from ...client.admin import AdminClient
 from ...client.administration import share_offsets
 from ...client.administration.configs import ConfigResource, ConfigSource
 from ...client.administration.durability import keep_all, make_durable, set_config
+from ...client.administration.share_offsets import ShareOffset
 from ...client.administration.side_topics import SideTopic, configs_of, ensure_topic
 from ...client.group.coordinator import Coordinator
 from ...client.network.network import ANY_NODE
@@ -29,7 +30,7 @@ from ...client.work.supervisor import SideTask, Supervisor
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ...transport.errors import UnsupportedByCluster
-from ..progress import Progress, group_kind, progress_of
+from ..progress import Progress, group_kind, progress_in, progress_of
 from ..queue import Queue
 from .receipt_writer import receipt_topic
 
@@ -55,6 +56,25 @@ class Upkeep(AdminClient):
         self._supervisor = supervisor
         self._topic, self._group = queue.names.topic, queue.names.group
         self._was_empty = False
+        self._coordinator: Coordinator | None = None
+
+    async def close(self) -> None:
+        """Close the connections."""
+        self._coordinator = None
+        await super().close()
+
+    async def list_share_group_offsets(
+        self, name: str, partitions: Sequence[TopicPartition] | None = None
+    ) -> dict[TopicPartition, ShareOffset]:
+        """Return the offsets of a share group, without looking up its coordinator each time."""
+        coordinator = self._coordinator_of(name)
+        return await share_offsets.list_offsets(coordinator, partitions, self._timeout_ms)
+
+    def _coordinator_of(self, group: str) -> Coordinator:
+        network = self._require_running()
+        if self._coordinator is None or self._coordinator.key != group:
+            self._coordinator = Coordinator(network, group)
+        return self._coordinator
 
     async def prepare(self) -> None:
         """Make topic and group ready for a worker; raises KafkaError."""
@@ -104,10 +124,13 @@ class Upkeep(AdminClient):
 
     async def _delete_finished(self) -> None:
         network, is_share = self._require_running(), self._queue.share
-        await self._ensure_topic()
-        seen = await see_topic(network, self._topic)
+        try:
+            seen = await see_topic(network, self._topic)
+        except KafkaError:  # The topic may have been deleted.
+            await self._ensure_topic()
+            seen = await see_topic(network, self._topic)
         epochs = await self._state_epochs() if is_share else {}
-        progress = await self.progress(is_share)
+        progress = await progress_in(self, self._group, sorted(seen.epochs), is_share)
         starts = _starts_in(progress)
         for name, _ in epochs.items() - seen.epochs.items():
             starts.pop(name, None)
@@ -120,7 +143,7 @@ class Upkeep(AdminClient):
         A later one may have lost records, in an unclean election, and have others at their offsets.
         It corrects the state at its first fetch.
         """
-        coordinator = Coordinator(self._require_running(), self._group)
+        coordinator = self._coordinator_of(self._group)
         found = await share_offsets.describe(coordinator, None, self._timeout_ms)
         return {name: each.leader_epoch for name, each in found.items()}
 
