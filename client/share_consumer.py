@@ -367,6 +367,7 @@ class ShareConsumer(Client[ShareParts]):
             if fetcher.errors:
                 continue
             if self._feed.is_interrupted or (count is not None and count <= 0):
+                fetcher.end_wait()
                 return []
             self._raise_refusal(running)
             now_ms = network.now_ms()

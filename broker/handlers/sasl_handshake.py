@@ -17,6 +17,9 @@ def handle(
 ) -> SaslHandshakeResponse:
     """Return the mechanisms of the client's listener."""
     del context
+    if exchange.session.end_share_fetch is not None:
+        # The client holds back its acknowledgements until it has this response.
+        exchange.session.end_share_fetch()
     authentication = exchange.session.authentication
     if authentication is None:
         return SaslHandshakeResponse(error_code=ErrorCode.ILLEGAL_SASL_STATE, mechanisms=[])

@@ -1,6 +1,7 @@
 """ShareAcknowledge: accept, release, reject or renew records; respond when that is replicated."""
 
 from ...protocol.api.share_acknowledge import (
+    ACCEPT,
     ShareAcknowledgeRequest,
     ShareAcknowledgeResponse,
     ShareAcknowledgeResponseNodeEndpoint,
@@ -18,7 +19,9 @@ def handle(
     exchange: Exchange, request: ShareAcknowledgeRequest, context: Context
 ) -> ShareAcknowledgeResponse | None:
     """Return an error of the whole request, or None if the response follows."""
-    session = find_session(request, exchange.client_id, context)
+    # A large request blocks its connection until the response, so it must not wait for a fetch.
+    only_accepts = not exchange.memory_bytes and _types_in(request) == {ACCEPT}
+    session = find_session(request, exchange.client_id, context, only_accepts=only_accepts)
     if isinstance(session, Refusal):
         return ShareAcknowledgeResponse(
             error_code=session.error_code, error_message=session.message, responses=[]
@@ -26,6 +29,16 @@ def handle(
     client = ShareClient(exchange, session, context)
     ShareAcknowledge(client, session, context.shares).start(request)
     return None
+
+
+def _types_in(request: ShareAcknowledgeRequest) -> set[int]:
+    return {
+        kind
+        for topic in request.topics
+        for partition in topic.partitions
+        for batch in partition.acknowledgement_batches
+        for kind in batch.acknowledge_types
+    }
 
 
 class ShareAcknowledge(ShareRequest):
@@ -44,3 +57,5 @@ class ShareAcknowledge(ShareRequest):
         ]
         response = ShareAcknowledgeResponse(error_code=0, responses=responses)
         self._respond(response, ShareAcknowledgeResponseNodeEndpoint)
+        if self._session.interrupt is not None:  # The response waits for that of a fetch.
+            self._client.unblock()

@@ -2,7 +2,8 @@
 
 **Order.** Requests of a connection run one after the other, as in Kafka: a client can create a
 topic and write to it without waiting for the first response. Only consecutive requests that append
-to the log run together, so that one write and one flush serve all of them.
+to the log run together, so that one write and one flush serve all of them. A task
+queue's ShareFetch also lets later requests run while it waits (`share/fetch.py`).
 
 **Fairness.** Produce requests, and small ones for fetches and transactions, run in the event in
 which they arrive (`requests/api.py::Scheduling`). Every other request, and everything after
@@ -109,6 +110,7 @@ class Flow:
         """Handle the requests that wait for this one, if there are any."""
         if self.blocking is exchange:
             self.blocking = None
+            self.run_length += 1
             self.check()
 
     def _take_turn(self) -> None:

@@ -67,6 +67,8 @@ class Session:
         default_factory=dict[object, Callable[[], None]]
     )
     """The share sessions that end with the connection, each with the function that ends it."""
+    end_share_fetch: Callable[[], None] | None = None
+    """Ends the wait of a ShareFetch that lets the later requests of the connection run."""
     member: tuple[str, str] | None = None
     """The group id and member id in the latest heartbeat of a consumer group or share group."""
 

@@ -9,6 +9,16 @@ error. Its batches are sent as they are stored, so they may have records that we
 
 **Fairness.** Waiting fetches get records in the order of their arrival. A partition that has given
 records to a session is the last one that the next fetch of the session tries.
+
+**Task queues.** In Kafka, an acknowledgement waits behind the fetch on its connection, so a member
+that holds records has to poll with short fetches. For the group of a task queue, this broker goes
+on reading the connection, and announces that with `accepts_while_waiting` in each response:
+
+    a ShareAcknowledge that only accepts records    is applied and stored while the fetch waits
+    any other request of the session                ends the wait first
+
+So the fetch cannot acquire a record that its member has just released, and an empty
+ShareAcknowledge interrupts it. The responses keep the order of the requests.
 """
 
 from ...protocol.api.share_fetch import (
@@ -89,6 +99,8 @@ class ShareFetch(ShareRequest):
             self._is_waiting = True
             wait_ms = min(self._request.max_wait_ms, self._client.max_wait_ms)
             self._set_timeout(OVERTIME_MS if self._is_due else wait_ms)
+            if self._session.accepts_while_waiting:
+                self._client.unblock()
 
     def finish(self) -> None:
         """Continue after a timeout: of the acknowledgements, of `max_wait_ms`, or the overtime."""
@@ -213,7 +225,12 @@ class ShareFetch(ShareRequest):
             ShareFetchResponseTopic(topic_id=topic_id, partitions=partitions)
             for topic_id, partitions in topics.items()
         ]
-        return ShareFetchResponse(error_code=0, acquisition_lock_timeout_ms=0, responses=responses)
+        return ShareFetchResponse(
+            error_code=0,
+            acquisition_lock_timeout_ms=0,
+            responses=responses,
+            accepts_while_waiting=self._session.accepts_while_waiting,
+        )
 
     def _end(self) -> None:
         super()._end()

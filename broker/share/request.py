@@ -52,6 +52,9 @@ class Client(Protocol):
     def unwatch(self) -> None:
         """Forget `on_lost`; the share session still ends with the connection."""
 
+    def unblock(self) -> None:
+        """Let the connection's later requests run before this one's response is sent."""
+
     def find(self, key: SharePartitionKey) -> Partition | ErrorCode:
         """Return the partition, or an error if it is denied or not led by this node."""
         ...

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from ...protocol.api.share_fetch import CLOSE_EPOCH
+from ...protocol.claims import QUEUE_PREFIX
 from ...protocol.errors import ErrorCode
 from .state import SharePartitionKey
 
@@ -30,16 +31,28 @@ class ShareSession:
     partitions: dict[SharePartitionKey, int] = field(default_factory=dict[SharePartitionKey, int])
     """The ticket of the request that added each partition. The next fetch begins with the first."""
     interrupt: Callable[[], None] | None = None
-    """Ends the fetch in progress. A session has one request at a time."""
+    """Ends the fetch in progress. A session has one fetch at a time."""
     unbind: Callable[[], object] | None = None
     """Lets the session outlive the connection of its last request."""
 
-    def end_request(self) -> None:
-        """Detach the session from its last request."""
-        for call in (self.interrupt, self.unbind):
-            if call is not None:
-                call()
-        self.interrupt = self.unbind = None
+    @property
+    def accepts_while_waiting(self) -> bool:
+        """Whether the member may accept records while its fetch waits; see `fetch.py`."""
+        return self.group_id.startswith(QUEUE_PREFIX)
+
+    def end_fetch(self) -> None:
+        """End the fetch in progress, if there is one."""
+        interrupt, self.interrupt = self.interrupt, None
+        if interrupt is not None:
+            interrupt()
+
+    def end_request(self, *, only_accepts: bool = False) -> None:
+        """Detach the session from its last request; `only_accepts` describes the next one."""
+        if not (only_accepts and self.accepts_while_waiting):
+            self.end_fetch()
+        unbind, self.unbind = self.unbind, None
+        if unbind is not None:
+            unbind()
 
 
 class ShareSessions:
@@ -73,7 +86,9 @@ class ShareSessions:
         self._count += 1
         return session
 
-    def resume(self, group_id: str, member_id: str, epoch: int) -> ShareSession | ErrorCode:
+    def resume(
+        self, group_id: str, member_id: str, epoch: int, *, only_accepts: bool = False
+    ) -> ShareSession | ErrorCode:
         """Return the session for a request with an epoch other than 0, and count the request."""
         session = self._groups.get(group_id, {}).get(member_id)
         if session is None:
@@ -81,7 +96,7 @@ class ShareSessions:
         if epoch not in (session.next_epoch, CLOSE_EPOCH):
             return ErrorCode.INVALID_SHARE_SESSION_EPOCH
         session.next_epoch = session.next_epoch % MAX_EPOCH + 1
-        session.end_request()
+        session.end_request(only_accepts=only_accepts and epoch != CLOSE_EPOCH)
         return session
 
     def close(self, session: ShareSession) -> None:

@@ -115,6 +115,12 @@ class ShareFeed(Feed):
         network, _, fetcher, _ = self._require_running()
         return bool(fetcher.buffer) or fetcher.fetching_until_ms() > network.now_ms()
 
+    @property
+    def accepts_while_waiting(self) -> bool:
+        """Whether a long fetch delays no acceptance, and ends with `interrupt`."""
+        is_running = self._running() is not None
+        return is_running and self._require_running().fetcher.accepts_while_waiting
+
     async def wait_for_fetch(self) -> None:
         """Wait until the fetch in flight ends, if there is one, or the cluster changes."""
         with suppress(ClientNotRunning):
@@ -124,6 +130,7 @@ class ShareFeed(Feed):
     async def take_fetched(self) -> list[ShareRecord]:
         """Return all records that are fetched or under way, for a worker that pauses or stops."""
         network, _, fetcher, _ = self._require_running()
+        fetcher.end_wait()
         if self.may_fetch():
             fetcher.send_claims()
         while (until_ms := fetcher.fetching_until_ms()) > network.now_ms():

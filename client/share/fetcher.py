@@ -14,6 +14,10 @@ releases the session's records at once, and the next fetch opens a new session.
 The worker of a queue also fetches the partitions of other members. Brokers allow that, but KIP-932
 does not promise it. So after a refusal, the fetcher keeps to its assignment for FALLBACK_MS. Such a
 worker also claims the records that it has failed to renew or to accept (see `claims`).
+
+A minikafka broker stores the acceptances of such a worker while its fetch waits, and confirms them
+when the fetch ends (broker/share/fetch). So the fetch may be long although jobs are running. A
+caller that needs the confirmations, or the end of the fetch, interrupts it with `end_wait`.
 """
 
 import asyncio
@@ -25,7 +29,12 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final
 
-from ...protocol.api.share_acknowledge import ACCEPT, RENEW, ShareAcknowledgeResponse
+from ...protocol.api.share_acknowledge import (
+    ACCEPT,
+    RENEW,
+    ShareAcknowledgeRequest,
+    ShareAcknowledgeResponse,
+)
 from ...protocol.api.share_fetch import ShareFetchRequestClaim, ShareFetchResponse
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ZERO_UUID
@@ -40,7 +49,7 @@ from ..network.retry_warnings import LOG_EVERY_MS, is_unavailability
 from ..record import ShareRecord
 from .acquired import acquired_of
 from .claims import CLAIM_EVERY_MS, Claims
-from .pace import Pace
+from .pace import HOLDING_MS, Pace
 from .session import ByPartition, OnResult, SharePartition, ShareSession
 
 log = logging.getLogger(__name__)
@@ -48,6 +57,8 @@ log = logging.getLogger(__name__)
 PATIENCE_MS: Final = 1000
 """If a response is this late, its broker may be frozen: the other leaders get their turn."""
 FALLBACK_MS: Final = 10_000
+GATHER_MS: Final = HOLDING_MS // 2
+"""How long acknowledgements are gathered while the previous ones are confirmed behind a fetch."""
 _FIRST_VERSION_WITH_RENEWAL: Final = 2
 _CLAIMED: Final = (ACCEPT, RENEW)
 
@@ -83,6 +94,11 @@ class _Leader:
     """The partitions with claims in the last fetch."""
     overdue_ms: int | None = None
     """When the response to the fetch in flight is late; None without such a fetch."""
+    accepts_while_waiting: bool = False
+    """Whether the broker has said that it handles acknowledgements while a fetch waits."""
+    is_waiting: bool = False
+    """Whether such a broker has a fetch that may wait, and that `end_wait` has not interrupted."""
+    gathering: asyncio.TimerHandle | None = None
     acknowledging: set["asyncio.Future[Any]"] = field(default_factory=set["asyncio.Future[Any]"])
 
 
@@ -134,19 +150,37 @@ class ShareFetcher:
             return 0
         leader, settings = self._leaders[self.pace.next_leader(ready)], self._settings
         self._send_acknowledgements(leader)
-        wait_ms = self.pace.wait_ms(len(by_leader), is_holding=leader.session.holds_any(now_ms))
+        partitions, leader.claimed = by_leader[leader.node_id], ()
+        # A fetch that adds partitions can be large, and a large one blocks its connection.
+        may_block = not (self.accepts_while_waiting and partitions <= leader.session.partitions)
+        is_holding = leader.session.holds_any(now_ms) and may_block
+        wait_ms = self.pace.wait_ms(len(by_leader), is_holding=is_holding)
         until_ms = min([deadline_ms, *self._paused_until_ms.values()])
         wait_ms = max(min(wait_ms, until_ms - now_ms), 0)
-        partitions, leader.claimed = by_leader[leader.node_id], ()
         leader.has_unassigned = settings.reads_everywhere and any(
             each[1:] not in assigned for each in partitions
         )
         return self._send_fetch(leader, partitions, count, wait_ms)
 
+    @property
+    def accepts_while_waiting(self) -> bool:
+        """Whether the cluster is a single broker, on which a long fetch delays no acceptance."""
+        brokers = self._network.metadata.brokers
+        leader = self._leaders.get(next(iter(brokers))) if len(brokers) == 1 else None
+        return bool(leader and leader.accepts_while_waiting and not leader.connection.is_closed)
+
+    def end_wait(self) -> None:
+        """Make the fetch in flight return at once, if its broker supports that."""
+        for leader in self._leaders.values():
+            if leader.is_waiting:
+                leader.is_waiting = False
+                self._send_acknowledgement(leader, leader.session.interrupt(), {})
+
     def claim(self, record: ShareRecord) -> None:
         """For the worker of a queue: try to get the lock of this record back."""
         if self._settings.reads_everywhere:
             self._claims.add(SharePartition(record.topic_id, *record[:2]), record.offset)
+            self.end_wait()
 
     def send_claims(self) -> None:
         """Send the claims that are due to the leaders that are ready for them."""
@@ -185,6 +219,7 @@ class ShareFetcher:
                 for each in leader.claimed
             ]
         leader.overdue_ms = now_ms + wait_ms + PATIENCE_MS
+        leader.is_waiting = leader.accepts_while_waiting and wait_ms > 0
         answer = self._submit(leader, request, ShareFetchResponse)
         answer.add_done_callback(partial(self._fetched, leader, now_ms + wait_ms))
         return leader.overdue_ms
@@ -227,6 +262,7 @@ class ShareFetcher:
         """Send all acknowledgements, and wait for their results."""
         for leader in self._leaders.values():
             self._send_acknowledgements(leader)
+        self.end_wait()
         if answers := [answer for each in self._leaders.values() for answer in each.acknowledging]:
             await asyncio.wait(answers)
 
@@ -320,7 +356,7 @@ class ShareFetcher:
     def _fetched(self, leader: _Leader, latest_ms: int, answer: "asyncio.Future[Any]") -> None:
         """Buffer the acquired records; the broker has locked them by `latest_ms`."""
         response, now_ms = _response_of(answer), self._network.now_ms()
-        leader.overdue_ms, self.last_error = None, None
+        leader.overdue_ms, leader.is_waiting, self.last_error = None, False, None
         self.updated.fire()
         if self.updated.is_closed:
             return
@@ -329,6 +365,8 @@ class ShareFetcher:
             self._refused(leader, leader.node_id, response)
             return
         self.lock_timeout_ms = response.acquisition_lock_timeout_ms or self.lock_timeout_ms
+        if self._settings.reads_everywhere:  # Other programs may await each confirmation.
+            leader.accepts_while_waiting = response.accepts_while_waiting
         # Not from now on: this process may have stood still while the response was waiting.
         expires_ms = min(latest_ms, now_ms) + response.acquisition_lock_timeout_ms
         settings, count = self._settings, 0
@@ -407,13 +445,24 @@ class ShareFetcher:
         for leader in self._leaders.values():
             if not leader.acknowledging:
                 self._send_acknowledgements(leader)
+            elif leader.is_waiting and leader.gathering is None and leader.session.has_unsent:
+                send = partial(self._send_acknowledgements, leader)
+                leader.gathering = self._network.loop.call_later(GATHER_MS / 1000, send)
 
     def _send_acknowledgements(self, leader: _Leader) -> None:
+        if leader.gathering is not None:
+            leader.gathering.cancel()
+            leader.gathering = None
         for request, sent in leader.session.take_requests():
-            answer = self._submit(leader, request, ShareAcknowledgeResponse)
-            leader.acknowledging.add(answer)
-            renewed_ms = self._network.now_ms() if request.is_renew_ack else None
-            answer.add_done_callback(partial(self._acknowledged, leader, sent, renewed_ms))
+            self._send_acknowledgement(leader, request, sent)
+
+    def _send_acknowledgement(
+        self, leader: _Leader, request: ShareAcknowledgeRequest, sent: ByPartition
+    ) -> None:
+        answer = self._submit(leader, request, ShareAcknowledgeResponse)
+        leader.acknowledging.add(answer)
+        renewed_ms = self._network.now_ms() if request.is_renew_ack else None
+        answer.add_done_callback(partial(self._acknowledged, leader, sent, renewed_ms))
 
     def _acknowledged(
         self,
@@ -444,6 +493,7 @@ class ShareFetcher:
                 for offset, (_, kind) in each.ranges.items():
                     if kind in _CLAIMED:
                         self._claims.add(name, offset)
+                        self.end_wait()
             if error is not None:
                 if is_routine := is_unavailability(error):
                     where = f"{name.topic}-{name.partition}"

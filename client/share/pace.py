@@ -8,6 +8,8 @@ waits for records, and from one leader at a time: several could each return all 
     several leaders, all without records            TURN_MS, then the next one has its turn
     several leaders, one has just had records       not at all
     it holds records of this leader                 HOLDING_MS: acknowledgements wait behind a fetch
+
+The last row does not apply to a queue's worker on a single minikafka broker (see `fetcher`).
 """
 
 from collections.abc import Collection

@@ -180,6 +180,11 @@ class ShareSession:
         if on_result is not None:
             queue[lock.partition].on_result.append(on_result)
 
+    @property
+    def has_unsent(self) -> bool:
+        """Whether `take_requests` would return any."""
+        return bool(self._renewals or self._unsent)
+
     def take_requests(self) -> list[tuple[ShareAcknowledgeRequest, ByPartition]]:
         """Return the requests for all unsent acknowledgements, to be sent in this order."""
         queues = (self._renewals, True), (self._unsent, False)
@@ -202,6 +207,10 @@ class ShareSession:
     def _revoke(self, locks: dict[tuple[str, int, int], _Lock], now_ms: int) -> None:
         both = self._revoked | locks
         self._revoked = {key: each for key, each in both.items() if now_ms < each.expires_ms}
+
+    def interrupt(self) -> ShareAcknowledgeRequest:
+        """Return a request without acknowledgements, which ends a queue's waiting fetch."""
+        return self._request({}, renews=False)
 
     def close(self) -> ShareAcknowledgeRequest:
         """Return the request that closes the session, and so releases its records."""

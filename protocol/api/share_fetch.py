@@ -6,7 +6,8 @@ opens it, each request adds 1, and -1 closes it. Kafka 4.1 removed version 0.
     v1  share groups (KIP-932)
     v2  `share_acquire_mode` (KIP-1206); renewal of locks (KIP-1222)
 
-The tagged field `claims` is minikafka's own; see `protocol/claims.py`.
+Two tagged fields are minikafka's own. For `claims`, see `protocol/claims.py`; for
+`accepts_while_waiting`, see `broker/share/fetch.py`.
 """
 
 from ..codec import array, field, message, struct
@@ -150,3 +151,4 @@ class ShareFetchResponse:
     node_endpoints: list[ShareFetchResponseNodeEndpoint] = field(
         array(ShareFetchResponseNodeEndpoint), default=ZERO
     )
+    accepts_while_waiting: bool = field(BOOLEAN, "2+", tag=16_000, default=False, ignorable=True)

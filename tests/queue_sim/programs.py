@@ -159,7 +159,7 @@ class WorkerProgram(Program):
         self._workers = [self._worker]
         if stage.setup.has_neighbour:
             self._workers.append(QueueWorker(self.neighbour, concurrency=slots))
-        self.process.create_task(self._live())
+        self.life = self.process.create_task(self._live())
 
     @property
     def is_working(self) -> bool:

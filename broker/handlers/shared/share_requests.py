@@ -29,7 +29,9 @@ MAX_MEMBER_ID_CHARACTERS = 36
 log = logging.getLogger("minikafka.share")
 
 
-def find_session(request: Request, client_id: str, context: Context) -> ShareSession | Refusal:
+def find_session(
+    request: Request, client_id: str, context: Context, *, only_accepts: bool = False
+) -> ShareSession | Refusal:
     """Open or continue the share session of a request."""
     group_id, member_id = request.group_id, request.member_id
     if not group_id or not member_id or len(member_id) > MAX_MEMBER_ID_CHARACTERS:
@@ -38,7 +40,8 @@ def find_session(request: Request, client_id: str, context: Context) -> ShareSes
         return Refusal(ErrorCode.INVALID_REQUEST, message)
     sessions = context.shares.sessions
     if request.share_session_epoch != OPEN_EPOCH:
-        session = sessions.resume(group_id, member_id, request.share_session_epoch)
+        epoch = request.share_session_epoch
+        session = sessions.resume(group_id, member_id, epoch, only_accepts=only_accepts)
     elif not finalized_version(context.controller.image, SHARE_VERSION):
         message = "share groups need a newer release on all brokers"
         return Refusal(ErrorCode.UNSUPPORTED_VERSION, message)
@@ -82,6 +85,12 @@ class ShareClient:
     def unwatch(self) -> None:
         """Forget `on_lost`."""
         self._exchange.cancel = None
+
+    def unblock(self) -> None:
+        """Let the connection's later requests run before this one's response is sent."""
+        if not self._exchange.memory_bytes:  # Only the memory of a blocking request is counted.
+            self._exchange.session.end_share_fetch = self._session.end_fetch
+            self._exchange.unblock()
 
     def find(self, key: SharePartitionKey) -> Partition | ErrorCode:
         """Return the partition, or an error if it is denied or not led by this node."""

@@ -22,6 +22,8 @@ from ...network.requests import EARLIEST, LATEST, list_offsets
 from ...record import ConsumerRecord
 
 CHECK_EVERY_S: Final = 5.0
+STALLS_AFTER_S: Final = 1.0
+"""A queue's worker looks for stalled partitions only while it has had a job for this long."""
 TIMEOUT_MS: Final = 5000
 
 

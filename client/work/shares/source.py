@@ -129,14 +129,14 @@ class ShareSource:
                 self._end_quiet()
             else:
                 self._quiet.note(monotonic_s(), is_busy=False)
-            await self._fetch(wanted)
+            await self._fetch(wanted, self._turn_ms)
         else:
             self._admit(await self.feed.take_fetched())
             if not self._wanted() and not self.dispatcher.is_stopping:
                 await self._wait_for_news()
 
-    async def _fetch(self, count: int) -> None:
-        records = [*chain(*(await self._consumer.getmany(self._turn_ms, count)).values())]
+    async def _fetch(self, count: int, wait_ms: int) -> None:
+        records = [*chain(*(await self._consumer.getmany(wait_ms, count)).values())]
         self._has_unadmitted = True
         try:
             if self.dispatcher.moves.open:
@@ -213,7 +213,8 @@ class ShareSource:
         if records := list(records):
             self._linger_until_ms = int(_loop_time_s() * 1000) + LINGER_MS
             self._end_quiet()
-        self._backlog.take(records)
+        if not self._settings.deletes_finished:
+            self._backlog.take(records)
         for work in self._records.admit(map(self._work_of, records)):
             problem = cast(Exception, work.problem)
             self.dispatcher.retries.prepare(work)
@@ -307,8 +308,10 @@ class ShareSource:
     async def _watch_backlog(self, coordinator: Coordinator) -> None:
         while True:
             await asyncio.sleep(backlog.CHECK_EVERY_S)
-            # A queue's records do not expire, and a worker without any stalls no partition.
-            if not (self._quiet.is_quiet and self._settings.deletes_finished):
+            # A queue's records do not expire, and only an old record can stall its partition.
+            old_s = monotonic_s() - backlog.STALLS_AFTER_S
+            has_old = any(work.admitted_s <= old_s for work in self._records.locked)
+            if has_old or not self._settings.deletes_finished:
                 await self._check_backlog(coordinator)
 
     async def _check_backlog(self, coordinator: Coordinator) -> None:

@@ -1,0 +1,64 @@
+"""The requests that a member of a task queue's group sends while its fetch waits."""
+
+import pytest
+import pytest_asyncio
+
+from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest
+from minikafka.protocol.api.share_acknowledge import ACCEPT, RELEASE, RENEW
+from minikafka.protocol.api.share_fetch import CLOSE_EPOCH
+from minikafka.protocol.claims import QUEUE_PREFIX
+from minikafka.protocol.errors import ErrorCode
+
+from ...waiting import until
+from ..in_process import LONG_WAIT_MS
+from . import member as members
+from .member import Queue, acquired
+
+
+@pytest_asyncio.fixture
+async def queue(served, monkeypatch):
+    monkeypatch.setattr(members, "GROUP", f"{QUEUE_PREFIX}mail")
+    return await Queue.create(served)
+
+
+@pytest_asyncio.fixture
+async def member(queue):
+    """A member that holds offsets 0 to 2, and waits for more."""
+    member = await queue.member("a")
+    assert await member.take() == []
+    await queue.produce(3)
+    assert await member.take() == [(0, 2, 1)]
+    member.client.send(member.fetch_request(max_wait_ms=LONG_WAIT_MS))
+    await until(lambda: queue.shares.find(queue.key).waiting)
+    return member
+
+
+async def test_acceptances_are_stored_while_the_fetch_goes_on_waiting(queue, member):
+    share = queue.shares.find(queue.key)
+    for offset in range(3):
+        member.client.send(member.ack_request((offset, offset, ACCEPT)))
+        await until(lambda offset=offset: share.window.start_offset > offset)
+        assert (await queue.stored()).start_offset == offset + 1
+    await queue.produce(1)
+    assert acquired(await member.fetched()) == [(3, 3, 1)]
+    assert [await member.acknowledged() for _ in range(3)] == [ErrorCode.NONE] * 3
+
+
+@pytest.mark.parametrize(
+    ("acks", "options"),
+    [
+        pytest.param([], {"topics": []}, id="empty"),
+        pytest.param([(0, 1, ACCEPT, RELEASE)], {}, id="release"),
+        pytest.param([(0, 0, RENEW)], {"is_renew_ack": True}, id="renewal"),
+        pytest.param([(0, 0, ACCEPT)], {"share_session_epoch": CLOSE_EPOCH}, id="close"),
+    ],
+)
+async def test_any_other_acknowledgement_ends_the_fetch_without_records(member, acks, options):
+    member.client.send(member.ack_request(*acks, **options))
+    assert acquired(await member.fetched()) == []
+    assert await member.acknowledged() is ErrorCode.NONE
+
+
+async def test_a_reauthentication_ends_the_fetch(member):
+    member.client.send(SaslHandshakeRequest(mechanism="PLAIN"))
+    assert acquired(await member.fetched()) == []
