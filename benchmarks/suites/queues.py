@@ -26,7 +26,8 @@ JOBS_PER_SECOND: Final = 200
 QUIET_JOBS_PER_SECOND: Final = 100
 LONG_JOBS_PER_SECOND: Final = 2
 LONG_JOB_S: Final = 0.2
-LONG_JOBS: Final = 10
+LONG_JOBS: Final = 40
+"""They take 20 s, which includes two of the worker's periodic deletions."""
 SENDING_THREADS: Final = 8
 CALLERS: Final = 200
 BACKLOG: Final = 1_000_000
