@@ -148,3 +148,16 @@ def test_a_finished_job_is_not_called_again_if_its_acceptance_is_lost(is_stored)
         assert (len(job.starts_s), job.delivery_count) == (1, 1 if is_stored else 2)
 
     assert QueueWorld(Setup()).play(story) == []
+
+
+def test_a_stop_just_after_the_start_of_a_job_begins_no_long_fetch():
+    async def story(world: QueueWorld) -> None:
+        worker = await busy_worker(world)
+        SenderProgram(world).send(world.job(duration_s=0.1))
+        while not worker.running:  # The worker lingers for a millisecond before its next fetch.
+            await asyncio.sleep(0.0001)
+        worker.stop()
+        await asyncio.sleep(0.3)
+        assert worker.process.is_dead
+
+    assert QueueWorld(Setup()).play(story) == []
