@@ -279,6 +279,8 @@ class Connection(asyncio.BufferedProtocol):
 
         The requests held behind it were received in time, and still run.
         """
+        if self.session.end_share_fetch is not None:  # It can wait ahead of the blocking request.
+            self.session.end_share_fetch()
         blocking = self.flow.blocking
         if blocking is not None and blocking.cancel is not None:
             blocking.cancel()

@@ -11,8 +11,9 @@ from minikafka.protocol.errors import ErrorCode
 
 from ...waiting import until
 from ..in_process import LONG_WAIT_MS
+from ..security.secured import METADATA, secured
 from . import member as members
-from .member import Queue, acquired
+from .member import FEW, Member, Queue, acquired
 
 
 @pytest_asyncio.fixture
@@ -62,3 +63,33 @@ async def test_any_other_acknowledgement_ends_the_fetch_without_records(member, 
 async def test_a_reauthentication_ends_the_fetch(member):
     member.client.send(SaslHandshakeRequest(mechanism="PLAIN"))
     assert acquired(await member.fetched()) == []
+
+
+async def test_the_fetch_ends_if_its_client_leaves_while_requests_are_held_behind_it(queue, member):
+    share = queue.shares.find(queue.key)
+    member.client.send(METADATA)  # Its response waits for that of the fetch, and blocks the next.
+    member.client.send(member.ack_request((0, 0, ACCEPT)))
+    await member.client.close()
+    await until(lambda: not share.waiting and share.window.start_offset == 1)
+
+
+async def test_acceptances_and_an_interruption_reach_a_waiting_fetch_over_tls(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr(members, "GROUP", f"{QUEUE_PREFIX}mail")
+    options = {name.replace("_", "."): str(value) for name, value in FEW.items()}
+    async with secured(tmp_path, options) as node:
+        queue = await Queue.create(node)
+        member = Member(await node.logged_in(), "a", queue.topic_id)
+        assert await member.take() == []
+        await queue.produce(3)
+        assert await member.take() == [(0, 2, 1)]
+        member.client.send(member.fetch_request(max_wait_ms=LONG_WAIT_MS))
+        for offset in range(3):
+            member.client.send(member.ack_request((offset, offset, ACCEPT)))
+        share = queue.shares.find(queue.key)
+        await until(lambda: share.window.start_offset == 3)
+        assert share.waiting
+        member.client.send(member.ack_request(topics=[]))
+        assert acquired(await member.fetched()) == []
+        assert [await member.acknowledged() for _ in range(4)] == [ErrorCode.NONE] * 4
