@@ -304,9 +304,7 @@ class Sender:
         room_bytes = self._max_request_bytes
         for _, partition, batch in sorted(ready):
             if batches and batch.size_bytes > room_bytes:
-                # The rest goes into the next request, which follows at once.
-                self._wakeup.set()
-                continue
+                continue  # It goes into the next request, which follows at once.
             room_bytes -= batch.size_bytes
             batches.append(self._accumulator.take(partition))
         return batches
