@@ -66,8 +66,6 @@ class PostingProducer(Producer):
         is_immutable = type(key) in _IMMUTABLE and type(value) in _IMMUTABLE
         if known is None or pairs is None or not is_immutable:
             return False
-        if timestamp_ms is None:
-            timestamp_ms = int(self._wall_clock() * 1000)
         # The count is read first, because the loop lowers it after it has used the memory.
         count, settings = len(self._posted) + 1, self._settings
         free_bytes = settings.buffer_memory_bytes - running.accumulator.buffered_bytes
@@ -77,8 +75,12 @@ class PostingProducer(Producer):
             or count > min(MAX_POSTED, free_bytes // MAX_POSTED_RECORD_BYTES)
             or record_bytes(key, value, pairs) > max_bytes
             or not _is_within(0 if partition is None else partition, 0, len(known.partitions) - 1)
-            or not _is_within(timestamp_ms, NO_TIMESTAMP, MAX_TIMESTAMP_MS)
         ):
+            return False
+        # The clock is read last, because `send` reads it too, and a test's clock may count calls.
+        if timestamp_ms is None:
+            timestamp_ms = int(self._wall_clock() * 1000)
+        if not _is_within(timestamp_ms, NO_TIMESTAMP, MAX_TIMESTAMP_MS):
             return False
 
         def append() -> None:

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import itertools
 import os
+import random
 import sys
 import threading
 from collections.abc import Iterator
@@ -16,22 +17,23 @@ from minikafka import KafkaError
 from minikafka.client.blocking import posting
 from minikafka.client.blocking.background_loop import background_loop
 from minikafka.client.errors import ClientNotRunning, KafkaTimeout
+from minikafka.client.produce.partitioner import murmur2
 from minikafka.protocol.errors import ErrorCode, MessageTooLarge
 from minikafka.protocol.records import iterate
 from minikafka.sync import Producer
 
 from ...certificates import authority_pem, server_context
 from ...transport.scripted_broker import HANG_UP, PRODUCE, SILENCE, ScriptedBroker
-from ...waiting import DEADLINE_S
+from ...waiting import DEADLINE_S, block_until
 from ..cluster import Cluster, batches_of, produce_with
 from .test_sync import Interrupt, create, finish, start
 
 
 @contextlib.contextmanager
-def serving() -> Iterator[ScriptedBroker]:
-    """Run a scripted broker that leads t-0, in the background loop."""
+def serving(partition_count: int = 1) -> Iterator[ScriptedBroker]:
+    """Run a scripted broker that leads the partitions of `t`, in the background loop."""
     broker = ScriptedBroker({PRODUCE: produce_with()})
-    Cluster(broker)
+    Cluster(broker).leaders = dict.fromkeys(range(partition_count), 1)
     background_loop().run(broker.__aenter__())
     try:
         yield broker
@@ -89,6 +91,27 @@ def test_send_returns_without_the_loop_and_keeps_the_record_as_it_was(leader):
         (b"k", b"v", [("a", b"1"), ("b", None)]),
         (None, None, [("c", b"2")]),
     ]
+
+
+def test_the_clock_is_read_once_for_each_record(leader):
+    with producer_of(leader, wall_clock=itertools.count(1).__next__) as producer:
+        for size_bytes in (1, posting.MAX_POSTED_RECORD_BYTES, 1):
+            producer.send("t", bytes(size_bytes))
+    assert [each.timestamp for each in records_of(leader)] == [1000, 2000, 3000]
+
+
+def test_a_posted_record_goes_to_the_partition_of_its_key():
+    keys = [b"%d" % number for number in range(20)]
+    with serving(4) as broker, producer_of(broker) as producer, paused_loop():
+        futures = [producer.send("t", b"v", key) for key in keys]
+    assert [each.result().partition for each in futures] == [murmur2(key) % 4 for key in keys]
+
+
+def test_a_full_batch_of_posted_records_is_sent_at_once_and_the_partition_changes():
+    options = {"batch_size_bytes": 100, "random": random.Random(1)}
+    with serving(4) as broker, producer_of(broker, **options) as producer:
+        positions = [producer.send("t", bytes(100)).result(DEADLINE_S) for _ in range(20)]
+    assert len({each.partition for each in positions}) > 1
 
 
 def test_posted_records_keep_their_place_among_other_calls(leader):
@@ -163,6 +186,11 @@ def test_send_itself_raises_for_an_invalid_record(leader, record, error):
     assert values_of(leader) == []
 
 
+def test_a_record_for_an_unknown_partition_is_not_posted(leader):
+    with producer_of(leader) as producer:
+        assert not producer.asyncio_client.post("t", b"v", None, None, 1, None, id)
+
+
 def test_a_full_buffer_stops_send_at_the_same_record_as_without_posting(leader):
     leader.handlers[PRODUCE] = lambda _: SILENCE
     with producer_of(leader, buffer_memory_bytes=100_000) as producer:
@@ -175,11 +203,35 @@ def test_a_full_buffer_stops_send_at_the_same_record_as_without_posting(leader):
             producer.close(timeout=0)
 
 
+def test_a_small_record_does_not_overtake_one_that_waits_for_memory(leader):
+    leader.handlers[PRODUCE] = lambda _: SILENCE
+    with ThreadPoolExecutor(1) as pool, producer_of(leader, buffer_memory_bytes=10**5) as producer:
+        producer.send("t", bytes(60_000))
+        pool.submit(producer.send, "t", bytes(60_000))
+        block_until(lambda: producer.asyncio_client._running.waiting)
+        is_posted = producer.asyncio_client.post("t", b"v", None, None, None, None, id)
+        with pytest.raises(KafkaTimeout):
+            producer.close(timeout=0)
+    assert not is_posted
+
+
 def test_only_a_limited_number_of_records_wait_for_the_loop(leader):
-    with producer_of(leader) as producer, paused_loop():
-        for _ in range(posting.MAX_POSTED):
-            producer.send("t", b"v")
-        assert not producer.asyncio_client.post("t", b"v", None, None, None, None, print)
+    record = ("t", b"v", None, None, None, None)
+    with producer_of(leader) as producer:
+        with paused_loop():
+            for _ in range(posting.MAX_POSTED):
+                producer.send(*record)
+            assert not producer.asyncio_client.post(*record, id)
+        producer.flush()
+        assert producer.asyncio_client.post(*record, id)
+
+
+def test_send_waits_for_a_loop_that_runs_only_while_its_callers_wait(leader, monkeypatch):
+    with producer_of(leader) as producer:
+        monkeypatch.setattr(producer.background, "is_green", True)
+        monkeypatch.setattr(producer.asyncio_client, "post", None)  # fails a posted record
+        future = producer.send("t", b"v")
+    assert future.result().offset == 50
 
 
 def test_a_posted_record_is_sent_although_another_thread_has_taken_its_room(leader):

@@ -283,6 +283,19 @@ async def test_a_gapless_producer_writes_nothing_after_a_failed_record(scripted,
     assert codes == [None] * count_before + [ErrorCode.MESSAGE_TOO_LARGE, stopped, stopped]
 
 
+async def test_a_gapless_producer_stops_after_a_failed_record_without_a_further_call(scripted):
+    scripted.handlers[PRODUCE] = produce_with(ErrorCode.MESSAGE_TOO_LARGE)
+    async with producer_of(scripted, enable_gapless_guarantee=True) as producer:
+        with pytest.raises(MessageTooLarge):
+            await producer.send_and_wait("t", b"1")
+        await until(lambda: producer._running.sender.error)
+        with pytest.raises(KafkaError) as refused:
+            await producer.send("t", b"2")
+        with pytest.raises(KafkaError):
+            await producer.close()
+    assert isinstance(refused.value.__cause__, MessageTooLarge)
+
+
 async def test_an_unknown_error_code_is_in_the_message(scripted):
     scripted.handlers[PRODUCE] = lambda request: response_to(request, error_code=200)
     async with producer_of(scripted) as producer:
