@@ -9,6 +9,7 @@ import pytest
 
 from minikafka import NewTopic, Producer
 from minikafka.broker.handlers.shared.follower_fetch import FollowerFetch
+from minikafka.broker.replica.manager import ReplicaManager
 
 from .ledger import batches_from, stored
 from .test_late_replicas import cut_files
@@ -108,6 +109,23 @@ def test_a_follower_waits_for_an_uncommitted_batch_that_a_full_response_lacks(
         await check_goes_on_at(nodes, 11)
 
     run(test, replica_fetch_response_max_bytes=1)
+
+
+def test_a_follower_asks_again_if_the_leader_has_no_batch_and_the_response_may_be_full(monkeypatch):
+    """A fetch session does not repeat an empty answer by itself."""
+
+    async def test(nodes):
+        await nodes.admin.create_topics([NewTopic("busy", replica_assignments={0: [2, 1]})])
+        await nodes.fill([1, 2], segment_bytes="10000")
+        await fail_over(nodes, [10])
+        await send_unreplicated(nodes, b"value", [0], "busy")
+        # A change of the ISR would make the follower name the partition again.
+        monkeypatch.setattr(ReplicaManager, "follower_fetched", lambda *arguments: 0)
+        await nodes.start(1)
+        await nodes.until(lambda: nodes.replica(1).log.log_end_offset == 10)
+        assert b"other" not in stored(nodes.machine(1).disk)
+
+    run(test)
 
 
 async def write_in_lost_epoch(nodes, keys):

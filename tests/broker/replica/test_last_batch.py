@@ -48,6 +48,14 @@ def restart(world: World, broker_id: int, epoch_mask: int = 0) -> None:
     world.restart(broker_id)
 
 
+def fetch_compacted(world: World, follower_id: int, **changes) -> None:
+    """Fetch once, with these changes to the header of the leader's first batch."""
+    question = world.ask(follower_id)
+    answer = world.answer(question)
+    answer.records = _HEADER.pack(*read_header(answer.records)._replace(**changes))
+    world.hear(question, answer)
+
+
 def test_an_epoch_that_is_lowered_to_the_one_before_hides_no_divergence(world: World) -> None:
     world.produce(1, b"b")
     world.fetch(3)
@@ -81,10 +89,27 @@ def test_a_last_batch_stays_if_the_leader_has_compacted_it(world: World, compact
     world.fetch(2, 3, rounds=2)
     restart(world, 2)
     elect(world, 1, epoch=0)
-    question = world.ask(2)
-    answer = world.answer(question)
-    header = read_header(answer.records)._replace(**compacted)
-    answer.records = _HEADER.pack(*header)
-    world.hear(question, answer)
-    assert world.values(2) == {0: b"a", 1: b"b", 2: b"c"}
+    fetch_compacted(world, 2, **compacted)
     assert world.ask(2).partition.fetch_offset == 3
+    world.fetch(2)
+    assert world.values(2) == {0: b"a", 1: b"b", 2: b"c"}
+
+
+@pytest.mark.parametrize("has_led", [False, True])
+def test_a_follower_behind_the_high_watermark_replaces_a_compacted_batch_unless_it_has_led(
+    world: World, has_led: bool
+) -> None:
+    world.produce(1, b"b", b"c")
+    world.fetch(2, 3, rounds=2)
+    restart(world, 2)
+    elect(world, 1, epoch=0)
+    world.produce(1, b"d")
+    world.partition(1).high_watermark = 4
+    fetch_compacted(world, 2, record_count=1)
+    if has_led:
+        world.partition(2).suspend(False)
+        elect(world, 2, epoch=1)
+        elect(world, 3, epoch=2)
+        world.fetch(2)  # This removes its epoch without records.
+    world.fetch(2)
+    assert world.partition(2).log.log_end_offset == (3 if has_led else 1)
