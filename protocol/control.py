@@ -511,8 +511,11 @@ class LogEnd(NamedTuple):
     end_offset: int
 
 
+UNKNOWN_CRC: Final = -1
+
+
 class EpochStart(NamedTuple):
-    """The first batch of a leader epoch in a log; `crc` is -1 if that batch is damaged.
+    """The first batch of a leader epoch in a log; `crc` is UNKNOWN_CRC if it cannot be read.
 
     With `is_log_start`, the epoch may have begun earlier, in records that are deleted.
     """

@@ -20,7 +20,7 @@ latest epochs begin.
 from itertools import compress
 from typing import NamedTuple
 
-from ...protocol.control import EpochStart, ReportLogEnds
+from ...protocol.control import UNKNOWN_CRC, EpochStart, ReportLogEnds
 from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE, EpochAndOffset
 from .features import STORAGE_FORMAT
@@ -67,7 +67,8 @@ class Report(NamedTuple):
         # bit has given that epoch to one of the batches.
         own = next((each for each in self.epoch_starts if each.epoch == start.epoch), start)
         if own.offset == start.offset:
-            return own.crc != start.crc
+            # A batch that cannot be read is no reason to give up the end of the longer log.
+            return own.crc != start.crc and UNKNOWN_CRC not in (own.crc, start.crc)
         later = own if own.offset > start.offset else start
         return not later.is_log_start
 

@@ -10,12 +10,13 @@ import logging
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from ...protocol.control import EpochStart, LogEnd, ReportLogEnds
+from ...protocol.control import UNKNOWN_CRC, EpochStart, LogEnd, ReportLogEnds
 from ...protocol.control_frame import MAX_ELEMENTS
 from ...protocol.primitives import NO_EPOCH
 from ..controller.controller import Controller
 from ..controller.log_ends import can_report
 from ..controller.partitions import UNKNOWN_END, all_partitions
+from ..log.files import StorageError
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..metadata.records import BrokerChanged, PartitionChanged, PartitionCreated
 from ..raft.link import ControllerUnavailable
@@ -154,9 +155,8 @@ class LeaderlessPartitions:
         starts: list[EpochStart] = []
         for epoch, offset in replica.epochs.entries[-MAX_EPOCH_STARTS:]:
             if replica.elections.loaded_high_watermark <= offset < end.end_offset:
-                first = replica.log.header_at(offset)
                 is_log_start = offset <= replica.log.log_start_offset
-                starts.append(EpochStart(epoch, offset, first.crc if first else -1, is_log_start))
+                starts.append(EpochStart(epoch, offset, _crc_at(replica, offset), is_log_start))
         return tuple(starts)
 
     async def _report(
@@ -186,6 +186,15 @@ class LeaderlessPartitions:
                     epoch_starts=tuple(map(self._epoch_starts, some)),
                 )
                 await self._controller.send_request(request, TIMEOUT_MS)
+
+
+def _crc_at(replica: Partition, offset: int) -> int:
+    """Return the CRC of the batch at `offset`, or UNKNOWN_CRC if it cannot be read."""
+    try:
+        header = replica.log.header_at(offset)
+    except StorageError:  # For example, no file descriptor is left to open an older segment.
+        return UNKNOWN_CRC
+    return header.crc if header else UNKNOWN_CRC
 
 
 def _end_with_future_epoch(replica: Partition, last_epoch: int) -> tuple[int, int]:

@@ -152,12 +152,36 @@ def test_the_only_batch_of_an_epoch_beats_an_eligible_log_only_if_that_is_empty(
 def test_a_longer_log_beats_an_eligible_one_only_if_their_epochs_agree(
     start: EpochStart, leader: int
 ) -> None:
+    assert leader_among(start, epoch_starts=((EpochStart(1, 5, 77, False),),)) == leader
+
+
+def test_an_eligible_log_may_have_deleted_the_beginning_of_an_epoch() -> None:
+    eligible = EpochStart(1, 6, 78, True)
+    assert leader_among(EpochStart(1, 5, 77, False), epoch_starts=((eligible,),)) == 3
+
+
+@pytest.mark.parametrize(("eligible_crc", "longer_crc"), [(77, -1), (-1, 77)])
+def test_a_damaged_first_batch_of_an_epoch_does_not_cost_the_end_of_the_longer_log(
+    eligible_crc: int, longer_crc: int
+) -> None:
+    """The eligible log may have lost acknowledged records, and the damage can be repaired."""
+    eligible = EpochStart(1, 5, eligible_crc, False)
+    assert leader_among(EpochStart(1, 5, longer_crc, False), epoch_starts=((eligible,),)) == 3
+
+
+@pytest.mark.parametrize(("offset", "leader"), [(8, 2), (9, 3)])
+def test_an_eligible_log_of_release_0_6_0_is_compared_by_its_end(offset: int, leader: int) -> None:
+    assert leader_among(EpochStart(2, offset, 78, False)) == leader
+
+
+def leader_among(longer: EpochStart, **eligible_fields) -> int:
+    """Return the leader if the eligible broker 2 has 9 records, and broker 3 has 12."""
     story = Story()
     for line in ("fence 3", "fence 2", "crash 1"):
         story.play(line)
     story.register(2, has_crashed=True)
     for line in ("unfence 1", "unfence 2", "unfence 3", "log 1 0 5"):
         story.play(line)
-    story.report(2, last_epoch=1, end_offset=9, epoch_starts=((EpochStart(1, 5, 77, False),),))
-    story.report(3, last_epoch=start.epoch, end_offset=12, epoch_starts=((start,),))
-    assert story.partition.leader == leader
+    story.report(2, last_epoch=1, end_offset=9, **eligible_fields)
+    story.report(3, last_epoch=longer.epoch, end_offset=12, epoch_starts=((longer,),))
+    return story.partition.leader

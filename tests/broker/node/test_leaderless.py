@@ -1,11 +1,18 @@
-"""What a broker reports of a log whose last leader epoch is newer than the partition's."""
+"""What a broker reports of the leader epochs of a log whose partition has no leader."""
 
 from types import SimpleNamespace
 
 import pytest
 
-from minikafka.broker.node.leaderless import _end_with_future_epoch
+from minikafka.broker.log.files import StorageError
+from minikafka.broker.node.leaderless import (
+    MAX_EPOCH_STARTS,
+    LeaderlessPartitions,
+    _end_with_future_epoch,
+)
 from minikafka.broker.replica.epochs import LeaderEpochs
+from minikafka.protocol import control_frame
+from minikafka.protocol.control import EpochStart, LogEnd, ReportLogEnds
 
 
 @pytest.mark.parametrize(
@@ -24,3 +31,61 @@ def test_a_future_epoch_counts_only_if_a_checkpoint_confirms_it(high_watermark, 
         elections=SimpleNamespace(loaded_high_watermark=high_watermark),
     )
     assert _end_with_future_epoch(replica, 65) == reported
+
+
+def readable(offset):
+    return SimpleNamespace(crc=100 + offset)
+
+
+def damaged(offset):
+    return None
+
+
+def without_descriptors(offset):
+    raise StorageError("cannot open the segment: Too many open files")
+
+
+def epoch_starts(entries, *, start_offset=0, high_watermark=0, header_at=readable):
+    """Return the report for a log that ends at offset 20."""
+    replica = SimpleNamespace(
+        epochs=LeaderEpochs(entries),
+        log=SimpleNamespace(log_start_offset=start_offset, header_at=header_at),
+        elections=SimpleNamespace(loaded_high_watermark=high_watermark),
+    )
+    broker = SimpleNamespace(_replica_of=lambda end: replica)
+    return LeaderlessPartitions._epoch_starts(broker, LogEnd(bytes(16), 0, 30, entries[-1][0], 20))
+
+
+def test_the_epochs_with_records_from_the_saved_high_watermark_on_are_reported():
+    starts = epoch_starts([(0, 0), (1, 7), (2, 8), (3, 20)], high_watermark=8)
+    assert starts == (EpochStart(2, 8, 108, False),)
+
+
+def test_an_epoch_at_the_log_start_may_have_begun_earlier():
+    starts = epoch_starts([(1, 7), (2, 8)], start_offset=7, high_watermark=7)
+    assert starts == (EpochStart(1, 7, 107, True), EpochStart(2, 8, 108, False))
+
+
+@pytest.mark.parametrize("header_at", [damaged, without_descriptors])
+def test_an_epoch_is_reported_without_a_crc_if_its_first_batch_cannot_be_read(header_at):
+    assert epoch_starts([(1, 0)], header_at=header_at) == (EpochStart(1, 0, -1, True),)
+
+
+def test_only_the_latest_epochs_are_reported():
+    starts = epoch_starts([(each, each) for each in range(20)])
+    assert [each.epoch for each in starts] == list(range(20 - MAX_EPOCH_STARTS, 20))
+
+
+def test_the_largest_report_fits_into_a_frame():
+    large, count = 2**63 - 1, control_frame.MAX_ELEMENTS
+    report = ReportLogEnds(
+        1,
+        large,
+        (LogEnd(bytes(16), large, large, large, large),) * count,
+        confirmed_epochs=(large,) * count,
+        are_empty=(False,) * count,
+        epoch_starts=((EpochStart(large, large, large, False),) * MAX_EPOCH_STARTS,) * count,
+    )
+    payload = control_frame.encode(report, "cluster")[control_frame.SIZE.size :]
+    assert len(payload) <= control_frame.MAX_NODE_REQUEST_BYTES
+    assert control_frame.decode(payload, {"ReportLogEnds": ReportLogEnds}) == ("cluster", report)
