@@ -1,8 +1,12 @@
 """An idle worker sends few requests, and still reacts at once."""
 
 import asyncio
+from itertools import pairwise
 
 import pytest
+
+from minikafka.protocol.api import ApiKey
+from minikafka.tasks.worker.channel_watch import LOOK_EVERY_S
 
 from .programs import SenderProgram, WorkerProgram
 from .stage import Setup
@@ -38,5 +42,30 @@ def test_an_idle_worker_takes_over_the_steps_of_a_killed_one(victim):
         await sender.send(job := world.job(delay_s=0.25))
         await world.finish_jobs()
         assert job.starts_s[0] < workers[victim].killed_s + AFTER_KILL_S
+
+    assert QueueWorld(Setup()).play(story) == []
+
+
+def test_idle_workers_that_share_the_steps_send_a_heartbeat_every_second():
+    async def story(world: QueueWorld) -> None:
+        worker, _, requests = WorkerProgram(world), WorkerProgram(world), []
+        await SenderProgram(world).send(world.job(delay_s=0.3))
+        await asyncio.sleep(IDLE_S)
+        worker.on_request = requests.append
+        await asyncio.sleep(6)
+        assert requests.count(ApiKey.HEARTBEAT) >= 6
+
+    assert QueueWorld(Setup()).play(story) == []
+
+
+def test_the_wait_for_a_missing_channel_does_not_count_as_reading_it():
+    async def story(world: QueueWorld) -> None:
+        worker, known_s = WorkerProgram(world), set()
+        await world.until(lambda: worker.is_working)
+        await asyncio.sleep(2)
+        for _ in range(50):
+            known_s.add(worker._worker._policy.known_s)
+            await asyncio.sleep(0.1)
+        assert min(b - a for a, b in pairwise(sorted(known_s))) > 0.9 * LOOK_EVERY_S
 
     assert QueueWorld(Setup()).play(story) == []

@@ -2,11 +2,14 @@
 
 import asyncio
 from collections import Counter
+from unittest import mock
 
 import pytest
 
 from minikafka.broker.share.sessions import ShareSession
 from minikafka.client.share.pace import HOLDING_MS
+from minikafka.client.work import dispatcher
+from minikafka.client.work.shares import backlog
 from minikafka.protocol.api import ApiKey
 
 from .history import JobHistory
@@ -159,5 +162,49 @@ def test_a_stop_just_after_the_start_of_a_job_begins_no_long_fetch():
         worker.stop()
         await asyncio.sleep(0.3)
         assert worker.process.is_dead
+
+    assert QueueWorld(Setup()).play(story) == []
+
+
+def test_a_claim_does_not_wait_for_the_end_of_a_long_fetch():
+    async def story(world: QueueWorld) -> None:
+        worker, requests = await busy_worker(world, 1), []
+        source, worker.on_request = worker._worker._source, requests.append
+        [work] = source.jobs.running
+        worker.process.call(lambda: source.feed.claim(work.delivery))
+        await asyncio.sleep(AT_ONCE_S)
+        assert ApiKey.SHARE_FETCH in requests
+
+    assert QueueWorld(Setup()).play(story) == []
+
+
+def test_an_overdue_job_is_reported_during_a_long_fetch(monkeypatch):
+    async def story(world: QueueWorld) -> None:
+        worker = await busy_worker(world, 1)
+        await asyncio.sleep(0.5)
+        assert worker._worker.statistics.overdue == 1
+
+    monkeypatch.setattr(dispatcher, "OVERDUE_S", 0.3)
+    assert QueueWorld(Setup()).play(story) == []
+
+
+def test_a_busy_worker_of_a_cluster_begins_no_long_fetch():
+    async def story(world: QueueWorld) -> None:
+        worker = WorkerProgram(world)
+        await SenderProgram(world).send(world.job(duration_s=2))
+        await world.until(lambda: worker.running)
+        await asyncio.sleep(1)  # Each broker has answered a fetch by then.
+        assert not worker._worker._source.feed.accepts_while_waiting
+
+    assert QueueWorld(Setup(nodes=3, partitions=3)).play(story) == []
+
+
+def test_a_worker_with_an_old_job_looks_for_stalled_partitions():
+    async def story(world: QueueWorld) -> None:
+        await busy_worker(world, backlog.CHECK_EVERY_S + 3)
+        await asyncio.sleep(backlog.STALLS_AFTER_S + 0.1)
+        with mock.patch.object(backlog, "fetch_progress", wraps=backlog.fetch_progress) as looks:
+            await asyncio.sleep(backlog.CHECK_EVERY_S + 0.1)
+        assert looks.called
 
     assert QueueWorld(Setup()).play(story) == []

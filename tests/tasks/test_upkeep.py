@@ -26,6 +26,11 @@ async def test_chosen_limits_stay_but_dead_letters_always_get_a_copy(queue, admi
     assert [found[name].value for name in (LIMIT, WINDOW, COPY)] == ["3", "4000", "true"]
 
 
+async def test_a_round_of_deletions_creates_a_missing_topic(queue, admin):
+    await admin._delete_finished()
+    assert queue.names.topic in await admin.list_topics()
+
+
 async def test_no_worker_starts_if_retention_might_delete_jobs(admin):
     with mock.patch.object(upkeep, "keep_all", return_value=False), pytest.raises(KafkaError):
         await admin.prepare()

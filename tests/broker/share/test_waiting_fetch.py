@@ -60,6 +60,16 @@ async def test_any_other_acknowledgement_ends_the_fetch_without_records(member, 
     assert await member.acknowledged() is ErrorCode.NONE
 
 
+async def test_a_large_acceptance_ends_the_fetch(member):
+    member.client.send(member.ack_request(*((each, each, ACCEPT) for each in range(500))))
+    assert acquired(await member.fetched()) == []
+
+
+async def test_the_fetch_of_another_group_lets_no_acceptance_pass(served):
+    member = await (await Queue.create(served)).member("a")
+    assert not (await member.client.call(member.fetch_request())).accepts_while_waiting
+
+
 async def test_a_reauthentication_ends_the_fetch(member):
     member.client.send(SaslHandshakeRequest(mechanism="PLAIN"))
     assert acquired(await member.fetched()) == []
