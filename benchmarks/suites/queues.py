@@ -28,6 +28,9 @@ LONG_JOBS_PER_SECOND: Final = 2
 LONG_JOB_S: Final = 0.2
 LONG_JOBS: Final = 40
 """They take 20 s, which includes two of the worker's periodic deletions."""
+UNCOUNTED_JOBS: Final = 25
+"""Requests count after these jobs, when the worker's first deletion has opened its connections."""
+COUNTED_JOBS: Final = 120
 SENDING_THREADS: Final = 8
 CALLERS: Final = 200
 BACKLOG: Final = 1_000_000
@@ -127,44 +130,46 @@ def _quiet(cluster: Cluster, effort: Effort) -> Rounds:
 
 
 @contextmanager
-def _long_jobs(cluster: Cluster, count: int) -> Generator[tuple[list[int], Callable[[], None]]]:
-    """Yield the ids of a caller and an idle worker, and a function that lets them run the jobs."""
+def _long_jobs(cluster: Cluster, count: int) -> Generator[tuple[Child, Child]]:
+    """Yield a caller, which enqueues the jobs when it gets a message, and an idle worker."""
     python = cluster.target.python
     with (
         _new_queue(cluster) as queue,
         child(python, queues.work, queue, 1 + count, None, LONG_JOB_S) as worker,
         child(python, queues.enqueue_evenly, queue, count, LONG_JOBS_PER_SECOND) as producer,
     ):
-
-        def run() -> None:
-            producer.pipe.send(None)
-            worker.receive()
-            time.sleep(1 / LONG_JOBS_PER_SECOND)  # The last job has only started.
-
         worker.receive()
         time.sleep(2 / LONG_JOBS_PER_SECOND)  # The worker's start and its first job do not count.
-        yield [producer.pid, worker.pid], run
+        yield producer, worker
 
 
 def _ordinary_jobs(cluster: Cluster, effort: Effort) -> Rounds:
     """Run jobs that sleep; only one round."""
     count = effort.count(LONG_JOBS)
-    with _long_jobs(cluster, count) as (pids, run), Meter([*pids, *cluster.pids]) as meter:
-        run()
+    with (
+        _long_jobs(cluster, count) as (producer, worker),
+        Meter([producer.pid, worker.pid, *cluster.pids]) as meter,
+    ):
+        producer.pipe.send(None)
+        worker.receive()
+        time.sleep(1 / LONG_JOBS_PER_SECOND)  # The last job has only started.
     figures = {"CPU of all three, µs per job": meter.cpu_us(count)}
     if cluster.target.is_kafka_compatible:
-        figures["requests per job"] = _requests_of_long_jobs(cluster.target, count) / count
+        figures["requests per job"] = _requests_per_long_job(cluster.target, effort)
     yield figures
 
 
-def _requests_of_long_jobs(target: Target, count: int) -> float:
+def _requests_per_long_job(target: Target, effort: Effort) -> float:
     """Count all requests of caller and worker, on another node because metrics cost CPU time."""
+    uncounted, counted = effort.count(UNCOUNTED_JOBS), effort.count(COUNTED_JOBS)
     with closing(Cluster(target, Setup(has_metrics=True))) as cluster:
         cluster.start()
-        with _long_jobs(cluster, count) as (_, run):
+        with _long_jobs(cluster, uncounted + counted) as (producer, _):
+            producer.pipe.send(None)
+            time.sleep((uncounted - 0.25) / LONG_JOBS_PER_SECOND)  # until just before a job
             before = _request_count(cluster.nodes[1])
-            run()
-            return _request_count(cluster.nodes[1]) - before
+            time.sleep(counted / LONG_JOBS_PER_SECOND)
+            return (_request_count(cluster.nodes[1]) - before) / counted
 
 
 def _request_count(node: Node) -> float:
