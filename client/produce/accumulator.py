@@ -512,11 +512,6 @@ class Accumulator:
         return expired
 
     @property
-    def has_unsent(self) -> bool:
-        """Whether a batch is not in flight: it is open, or waits for its turn or for a retry."""
-        return any(map(_first_not_in_flight, self._filled_queues()))
-
-    @property
     def has_gap(self) -> bool:
         """Whether the current producer id and epoch cannot be used for further batches."""
         return self._needs_new_id
@@ -600,10 +595,7 @@ TOO_LARGE: Final = 4
 
 def _first_not_in_flight(queue: _Queue) -> ProducerBatch | None:
     """Return the oldest batch that is not in flight."""
-    for batch in queue.batches:
-        if batch.state is not IN_FLIGHT:
-            return batch
-    return None
+    return next((batch for batch in queue.batches if batch.state is not IN_FLIGHT), None)
 
 
 def record_bytes(key: bytes | None, value: bytes | None, headers: Sequence[RecordHeader]) -> int:

@@ -279,15 +279,6 @@ class Sender:
             connection.on_writable = self._wakeup.set
             if connection.is_writable:
                 self._send(leader, connection, self._take(partitions))
-                self._wake_if_needed()
-
-    def _wake_if_needed(self) -> None:
-        """After a request or a response, check the batches again unless all are in flight.
-
-        A record that is sent alone then needs one check instead of three.
-        """
-        if self._accumulator.has_unsent or self._accumulator.has_gap:
-            self._wakeup.set()
 
     def _ready(self, now_ms: int) -> list[TopicPartition]:
         """Return the partitions that have a batch to send."""
@@ -304,13 +295,16 @@ class Sender:
         room_bytes = self._max_request_bytes
         for _, partition, batch in sorted(ready):
             if batches and batch.size_bytes > room_bytes:
-                continue  # It goes into the next request, which follows at once.
+                # The rest goes into the next request, which follows at once.
+                self._wakeup.set()
+                continue
             room_bytes -= batch.size_bytes
             batches.append(self._accumulator.take(partition))
         return batches
 
     def _send(self, leader: int, connection: Connection, batches: list[ProducerBatch]) -> None:
         """Send these batches in one request."""
+        self._wakeup.set()  # The partitions may have more ready batches.
         settings = self._settings
         for batch in batches:
             batch.leader = leader
@@ -373,6 +367,7 @@ class Sender:
         if self._task is None or not self._task.is_running:
             return  # This client has closed the connection, and all batches have failed.
         self._in_flight[leader] -= 1
+        self._wakeup.set()
         if answer.cancelled() or failure is not None:
             is_ours = isinstance(failure, KafkaError)
             self._retry_lost(batches, failure if is_ours else NetworkException())
@@ -385,7 +380,6 @@ class Sender:
                 self._retry(batch, nothing, in_doubt=True)
             else:
                 self._process_result(batch, result)
-        self._wake_if_needed()
 
     def _retry_lost(self, batches: list[ProducerBatch], error: KafkaError) -> None:
         """Retry the batches of a request without a response.

@@ -73,18 +73,6 @@ async def test_a_retry_has_the_same_bytes(scripted, accident):
     assert len(set(batches)) == 1
 
 
-async def test_a_single_record_takes_one_check_of_the_batches(scripted, monkeypatch):
-    async with producer_of(scripted) as producer:
-        await producer.send_and_wait("t", b"1")
-        network, sender = producer._running.network, producer._running.sender
-        network.on_change.clear()  # A slow response would refresh the metadata, and cause a check.
-        checks, send_ready = [], sender._send_ready
-        monkeypatch.setattr(sender, "_send_ready", lambda ms: checks.append(send_ready(ms)))
-        for _ in range(10):
-            await producer.send_and_wait("t", b"1")
-        assert len(checks) == 10
-
-
 async def test_a_record_that_nobody_awaits_any_more_is_retried_before_the_next(scripted):
     scripted.handlers[PRODUCE] = produce_with(SILENCE)
     async with producer_of(scripted) as producer:
