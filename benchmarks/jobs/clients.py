@@ -9,6 +9,7 @@ import os
 import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Sequence, Sized
 from contextlib import asynccontextmanager, contextmanager
+from importlib import import_module
 from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -40,18 +41,15 @@ class Minikafka:
         self.job = job
 
     def new_producer(self) -> Any:
-        from minikafka import Producer
-
-        return Producer(
+        return import_module(self.job.library).Producer(
             bootstrap_servers=self.job.bootstrap,
             batch_size_bytes=BATCH_BYTES,
             linger_ms=self.job.linger_ms,
         )
 
     def new_consumer(self, **options: Any) -> Any:
-        from minikafka import Consumer
-
-        return Consumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
+        module = import_module(self.job.library)
+        return module.Consumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
 
     @asynccontextmanager
     async def opened(self, client: Any) -> AsyncGenerator[Any]:
@@ -141,21 +139,13 @@ class KafkaPython(Minikafka):
 
 
 class Blocking(KafkaPython):
-    """minikafka's blocking client."""
+    """minikafka's blocking client: it has the asyncio one's options, and kafka-python's loops."""
 
     def new_producer(self) -> Any:
-        from minikafka.sync import Producer
-
-        return Producer(
-            bootstrap_servers=self.job.bootstrap,
-            batch_size_bytes=BATCH_BYTES,
-            linger_ms=self.job.linger_ms,
-        )
+        return Minikafka.new_producer(self)
 
     def new_consumer(self, **options: Any) -> Any:
-        from minikafka.sync import Consumer
-
-        return Consumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
+        return Minikafka.new_consumer(self, **options)
 
     @asynccontextmanager
     async def opened(self, client: Any) -> AsyncGenerator[Any]:
