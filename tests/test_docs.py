@@ -157,11 +157,9 @@ def option_table(config_class: type, defaults: dict[str, str]) -> str:
     """One row for each option."""
     rows = ["| option | default | values | meaning |", "|---|---|---|---|"]
     for name, rule in option_rules(config_class).items():
-        meaning = rule.meaning
+        meaning = f"*no effect:* {rule.no_effect}" if rule.no_effect else rule.meaning
         if rule.is_dynamic and not rule.inherits:
             meaning += " *(dynamic)*"
-        if rule.no_effect:
-            meaning += f" *(no effect: {rule.no_effect})*"
         rows.append(f"| `{name}` | {defaults[name]} | {values(rule)} | {meaning} |")
     return "\n".join(rows)
 

@@ -927,7 +927,7 @@ class BrokerConfig:
         "interval between checks for idle producers",
         minimum=1,
         maximum=MAX_INT32,
-        no_effect="they run with each checkpoint, see log.flush.offset.checkpoint.interval.ms",
+        no_effect="checks run with each checkpoint, see log.flush.offset.checkpoint.interval.ms",
     )
     num_io_threads: int = option(
         1,
@@ -980,10 +980,10 @@ class BrokerConfig:
         no_effect="nodes use the cluster secret, or else PLAIN",
     )
     ssl_keystore_password: Secret = option(
-        Secret(), "password of the keystore", no_effect="PEM has none, see ssl.key.password"
+        Secret(), "password of the keystore", no_effect="PEM files have none, see ssl.key.password"
     )
     ssl_truststore_password: Secret = option(
-        Secret(), "password of the truststore", no_effect="PEM has none"
+        Secret(), "password of the truststore", no_effect="PEM files have none"
     )
     listener_options: tuple[ListenerOption, ...] = ()
     """The options with the prefix `listener.name.`."""
