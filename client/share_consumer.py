@@ -23,6 +23,8 @@ import sys
 import threading
 from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
 from functools import partial
+from itertools import groupby
+from operator import itemgetter
 from random import Random, SystemRandom
 from types import TracebackType
 from typing import Any, Final, Literal, Self, Unpack
@@ -339,8 +341,8 @@ class ShareConsumer(Client[ShareParts]):
     ) -> dict[TopicPartition, list[ShareRecord]]:
         count = self._max_poll_records if max_records is None else max_records
         batches: dict[TopicPartition, list[ShareRecord]] = {}
-        for record in await self._take(taker, timeout_ms, count):
-            batches.setdefault(TopicPartition(record.topic, record.partition), []).append(record)
+        for name, records in groupby(await self._take(taker, timeout_ms, count), itemgetter(0, 1)):
+            batches.setdefault(TopicPartition(*name), []).extend(records)
         return batches
 
     async def _take(

@@ -4,7 +4,6 @@ A *step* is what a coroutine does between two waits. The process may be paused i
 task is named only if its slow steps add up.
 """
 
-import inspect
 import logging
 import types
 from collections.abc import Coroutine, Generator
@@ -22,17 +21,9 @@ _windows: Final[dict[str, tuple[float, float]]] = {}
 """For each task: when its current WINDOW_S began, and how long it has blocked since then."""
 
 
-def watched(result: object, task: str) -> object:
-    """Wrap a task's coroutine so that it warns if it blocks the loop; pass other results on."""
-    return _run(result, task) if inspect.iscoroutine(result) else result
-
-
-async def _run(coroutine: Coroutine[Any, Any, object], task: str) -> object:
-    return await _steps(coroutine, task)
-
-
 @types.coroutine
-def _steps(coroutine: Coroutine[Any, Any, object], task: str) -> Generator[Any, None, object]:
+def watched(coroutine: Coroutine[Any, Any, object], task: str) -> Generator[Any, None, object]:
+    """Run a task's coroutine and return its result; warn if it blocks the loop. Await this."""
     error: BaseException | None = None
     while True:
         began_s = monotonic_s()

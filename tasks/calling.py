@@ -5,8 +5,9 @@ cannot show that for certain, because a decorator may add or remove arguments. S
 the call, and then looks at its TypeError.
 """
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from inspect import iscoroutine
+from typing import Any
 
 from ..client.work.handler import NotCalled
 from .blocked_loop import watched
@@ -25,20 +26,20 @@ def call_task(
 ) -> object:
     """Return the task's result or awaitable; the call or the awaitable may raise UnknownTask."""
     try:
-        result = watched(function(*args, **kwargs), name)
+        result = function(*args, **kwargs)
     except TypeError as error:
         _raise_if_refused(name, function, error)
         raise
     return _awaited(name, function, result) if iscoroutine(result) else result
 
 
-async def _awaited(name: str, function: object, result: Awaitable[object]) -> object:
+async def _awaited(name: str, function: object, result: Coroutine[Any, Any, object]) -> object:
     """Await a task's result; raise UnknownTask if its function does not take the arguments.
 
     Behind an async decorator, that shows only when the result is awaited.
     """
     try:
-        return await result
+        return await watched(result, name)
     except TypeError as error:
         _raise_if_refused(name, function, error)
         raise

@@ -16,6 +16,7 @@ locks are not sent, and renewals, which a group may forbid, have a request of th
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import takewhile
+from operator import attrgetter
 from typing import Any, Final, NamedTuple, TypeVar
 
 from ...protocol.api.share_acknowledge import (
@@ -57,9 +58,8 @@ class _Lock(NamedTuple):
     expires_ms: int
 
 
-def _delivery_of(record: ShareRecord) -> object:
-    """Tell apart the deliveries of an offset: it may even have another record by now."""
-    return record.delivery_count, record.topic_id, record.leader_epoch
+_delivery_of: Final = attrgetter("delivery_count", "topic_id", "leader_epoch")
+"""Tells apart the deliveries of an offset: it may even have another record by now."""
 
 
 def _is_current(lock: _Lock | None, record: ShareRecord, now_ms: int) -> bool:
@@ -77,19 +77,17 @@ class Acknowledgements:
     def batches(self) -> list[ShareAcknowledgeRequestBatch]:
         """Return the ranges in ascending order; neighbours of the same type are merged."""
         batches: list[ShareAcknowledgeRequestBatch] = []
+        continuation: tuple[int, int] | None = None
         for first, (last, kind) in sorted(self.ranges.items()):
-            previous = batches[-1] if batches else None
-            if previous and (previous.last_offset + 1, *previous.acknowledge_types) == (
-                first,
-                kind,
-            ):
-                previous.last_offset = last
+            if (first, kind) == continuation:
+                batches[-1].last_offset = last
             else:
                 batches.append(
                     ShareAcknowledgeRequestBatch(
                         first_offset=first, last_offset=last, acknowledge_types=[kind]
                     )
                 )
+            continuation = last + 1, kind
         return batches
 
 
@@ -145,8 +143,8 @@ class ShareSession:
     def lock(self, partition: SharePartition, acquired: Acquired, expires_ms: int) -> None:
         """Note the locks of fetched records, and acknowledge the offsets without a record."""
         for record in acquired.records:
-            self._locks.pop(record[:3], None)
-            self._locks[record[:3]] = _Lock(partition, _delivery_of(record), expires_ms)
+            self._locks.pop(key := record[:3], None)
+            self._locks[key] = _Lock(partition, _delivery_of(record), expires_ms)
         for first, last, kind in acquired.others:
             self._unsent.setdefault(partition, Acknowledgements()).ranges[first] = last, kind
 

@@ -27,7 +27,6 @@ class Work:
         "failures",
         "is_overdue",
         "is_running",
-        "job",
         "job_id",
         "outage",
         "pauses",
@@ -56,9 +55,8 @@ class Work:
         """What the handler has returned."""
         self.timeout_s: float | None = None
         """The time limit of a call, instead of that of the worker."""
-        self.job = ""
-        """The description of this record's job in log messages; empty for a plain record."""
         self.job_id = ""
+        """The id of this record's job; empty for a plain record."""
         self.task = ""
         """The name of the task that this record's job calls; empty for a plain record."""
 
@@ -67,10 +65,10 @@ class Work:
         return self.record
 
     def __str__(self) -> str:
-        """Return topic, partition and offset as messages name them."""
+        """Return topic, partition and offset as messages name them, and the job if there is one."""
         topic, partition, offset = self.record[:3]
         place = f"{topic}-{partition} offset {offset}"
-        return f"{self.job} ({place})" if self.job else place
+        return f"job {self.job_id!r:.70} of {self.task!r:.200} ({place})" if self.job_id else place
 
 
 W = TypeVar("W", bound=Work)

@@ -6,6 +6,7 @@ from unittest import mock
 import pytest
 
 from minikafka.tasks import Queue, blocked_loop
+from minikafka.tasks.calling import call_task
 
 
 @pytest.mark.parametrize(
@@ -43,4 +44,4 @@ async def test_a_watched_task_can_catch_a_cancellation_and_continue():
         raise KeyError
 
     with pytest.raises(KeyError):
-        await asyncio.create_task(blocked_loop.watched(work(), "work"))
+        await asyncio.create_task(call_task("work", work, (), {}))

@@ -37,26 +37,24 @@ It needs new ones to test for recovery, because those that it has may always fai
 class ShareWork(Work):
     """A record that is locked for this worker."""
 
-    __slots__ = ("delivery", "earlier_deliveries", "locked_s", "place", "problem")
+    __slots__ = ("deliveries", "delivery", "locked_s", "place", "problem")
 
     def __init__(self, record: ShareRecord, now_s: float, earlier_deliveries: int = 0) -> None:
-        """Wrap a share group's record with its processing state; it was taken at `now_s`."""
+        """Wrap a share group's record with its processing state; it was taken at `now_s`.
+
+        If the record is a copy of a job, `earlier_deliveries` are those before it was copied.
+        """
         super().__init__(record, now_s)
         self.place = record.topic_id, *record[:4], record.leader_epoch
         """Identifies the record across deliveries; another record at its offset differs."""
         self.delivery = record
         """The record from the latest delivery, as bytes; it has to be acknowledged with this."""
-        self.earlier_deliveries = earlier_deliveries
-        """If the record is a copy of a job: the deliveries before it was copied."""
+        self.deliveries = earlier_deliveries + record.delivery_count
+        """The number of deliveries so far, including the latest."""
         self.problem: Exception | None = None
         """The error for which the record becomes a dead letter without a call, if any."""
         self.locked_s = now_s
         """When the lock has started, or was last renewed."""
-
-    @property
-    def deliveries(self) -> int:
-        """The number of deliveries so far, including this one."""
-        return self.earlier_deliveries + self.delivery.delivery_count
 
     def as_fetched(self) -> ShareRecord:
         """Return the latest delivery, which is not deserialized."""
@@ -113,6 +111,7 @@ class SharesInFlight(InFlight[ShareWork]):
         """
         spent: list[ShareWork] = []
         suspects: list[ShareWork] = []
+        first_suspect_delivery = self.first_suspect_delivery
         for work in works:
             if work.place in self._unaccepted:
                 del self._unaccepted[work.place]
@@ -122,7 +121,8 @@ class SharesInFlight(InFlight[ShareWork]):
             left = 0 if work.problem else self.last_delivery - work.deliveries
             if (earlier := self._places.get(work.place)) is not None:
                 if left > 0:  # Its call, or its attempts and backoff, go on under the new lock.
-                    earlier.delivery, earlier.locked_s = work.delivery, work.locked_s
+                    earlier.delivery, earlier.deliveries = work.delivery, work.deliveries
+                    earlier.locked_s = work.locked_s
                     self.locked.add(earlier)
                     continue
                 self.lose([earlier])
@@ -132,7 +132,7 @@ class SharesInFlight(InFlight[ShareWork]):
             if left <= 0:
                 work.is_running = True
                 spent.append(work)
-            elif work.deliveries >= self.first_suspect_delivery:
+            elif work.deliveries >= first_suspect_delivery:
                 suspects.append(work)
             else:
                 self._ready.append(work)
