@@ -197,6 +197,22 @@ async def test_a_paused_worker_joins_its_group_and_starts_nothing(shared_broker,
     assert len(calls) == 2
 
 
+async def test_the_stop_condition_does_not_count_a_finished_record_as_in_flight(
+    shared_broker, topic, consumer
+):
+    await send(shared_broker, topic, b"1")
+    in_flight = []
+
+    def is_complete(statistics) -> bool:
+        if statistics.done:
+            in_flight.append(statistics.in_flight)
+        return bool(in_flight)
+
+    async with asyncio.timeout(DEADLINE_S), Worker(consumer, lambda record: None) as worker:
+        await worker.run(until=is_complete)
+    assert in_flight == [0]
+
+
 async def test_without_order_by_key_records_with_one_key_run_at_once(shared_broker, topic):
     await send(shared_broker, topic, b"1", b"2", key=b"key")
     both = asyncio.Barrier(2)

@@ -83,7 +83,7 @@ def test_a_running_record_that_comes_again_is_not_started_twice():
     queue.done(returning)
     queue.done(gone)
     assert [work.delivery for work in accepted] == [again.delivery]
-    assert accepted[0].delivery.delivery_count == 2
+    assert accepted[0].delivery.delivery_count == accepted[0].deliveries == 2
     assert (queue.take(), queue.take(), queue.in_flight) == (of_a_new_topic, None, 1)
 
 
