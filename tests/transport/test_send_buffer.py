@@ -8,6 +8,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, BinaryIO, cast
+from unittest import mock
 
 import pytest
 import uvloop
@@ -57,7 +58,8 @@ class Sender(asyncio.Protocol):
         self._loop = loop
         self.send_buffer: SendBuffer
         self.transport: asyncio.Transport
-        self.drained = 0
+        self.drains: list[tuple[int, int]] = []
+        """The unsent bytes and their memory, at each call of `on_drain`."""
         self.is_lost = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -81,7 +83,7 @@ class Sender(asyncio.Protocol):
         self.send_buffer.resume()
 
     def _on_drain(self) -> None:
-        self.drained += 1
+        self.drains.append((self.send_buffer.size_bytes, self.send_buffer.memory_bytes))
 
 
 @dataclass
@@ -214,20 +216,36 @@ def test_a_slow_reader_gets_bytes_and_ranges_in_order(run, file, content, seed):
     run(test)
 
 
-def test_a_full_socket_reports_once_when_all_is_sent(run, content):
+def test_a_full_socket_reports_when_all_is_sent(run, content):
     async def test(pair: Pair) -> None:
+        drains = pair.sender.drains
         pair.send_buffer.send([content])
-        await pair.until(lambda: pair.send_buffer.size_bytes or pair.sender.transport)
         pair.send_buffer.send([b"the", b"rest"])
-        assert pair.sender.drained == 0
+        assert drains == []
         assert await pair.read(FILE_BYTES + 7) == content + b"therest"
-        await pair.until(lambda: pair.sender.drained)
-        assert (pair.send_buffer.size_bytes, pair.sender.drained) == (0, 1)
+        await pair.until(lambda: (0, 0) in drains)
         pair.send_buffer.send([b"more"])
         assert await pair.read(4) == b"more"
-        assert pair.sender.drained == 1
+        # The kernel decides whether the last piece fills a transport, which then holds its memory.
+        assert drains in ([(0, 0)], [(0, 7), (0, 0)])
 
     run(test)
+
+
+@pytest.mark.parametrize(("is_filled_again", "expected"), [(False, [0]), (True, [4, 0])])
+def test_a_transport_reports_again_when_it_frees_the_last_piece(is_filled_again, expected):
+    """A connection needs the first call to read requests, and the second to count its memory."""
+    transport, memory_bytes = mock.Mock(is_closing=lambda: False), []
+    buffer = TransportSendBuffer(transport, lambda: memory_bytes.append(buffer.memory_bytes))
+    transport.write.side_effect = lambda _: buffer.pause()
+    buffer.send([bytes(2 * PIECE_BYTES), b"last"])
+    buffer.resume()
+    assert memory_bytes == []
+    if is_filled_again:
+        buffer.resume()
+    transport.write.side_effect = None
+    buffer.resume()
+    assert (buffer.size_bytes, memory_bytes) == (0, expected)
 
 
 def test_the_size_of_unsent_data_is_known(run, file):
