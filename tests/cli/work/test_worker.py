@@ -1,6 +1,7 @@
 """`minikafka worker`, as a process beside a real broker."""
 
 import json
+import os
 import re
 import signal
 import socket
@@ -72,8 +73,10 @@ class Running:
         self._output = Path(f"{uuid.uuid4()}.log")
         # With -P, Python does not add the working directory to the path, as in the script.
         command = [sys.executable, "-P", "-m", "minikafka.cli.main", "worker", *arguments]
+        # Without a buffer, `print` writes its arguments one by one, and a log line may split them.
+        environment = os.environ | {"PYTHONUNBUFFERED": ""}
         with self._output.open("w") as file:
-            self.process = subprocess.Popen(command, stdout=file, stderr=file)
+            self.process = subprocess.Popen(command, stdout=file, stderr=file, env=environment)
 
     @property
     def output(self) -> str:
