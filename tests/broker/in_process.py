@@ -11,6 +11,7 @@ returns the complete response. Every wait has a deadline, and no test sleeps for
 import asyncio
 import shutil
 import socket
+import time
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -60,6 +61,7 @@ from minikafka.protocol.records import BatchBuilder, Record, iterate, iterate_ba
 from minikafka.protocol.schema import schema_of
 
 from ..parts import parts_of
+from ..patient_loop import PatientLoop
 from ..waiting import DEADLINE_S
 
 LONG_WAIT_MS = 600_000
@@ -439,12 +441,15 @@ def busy_port() -> tuple[socket.socket, int]:
     return listener, listener.getsockname()[1]
 
 
-class SteppedLoop(asyncio.SelectorEventLoop):
-    """An event loop whose time the test can advance; due callbacks then run at once."""
+class SteppedLoop(PatientLoop):
+    """An event loop whose time the test can advance; due callbacks then run at once.
+
+    A pause of the process does not count, so a test may stop just short of a deadline.
+    """
 
     def __init__(self) -> None:
         super().__init__()
-        self._ahead_s = 0.0
+        self._ahead_s = time.monotonic()  # The broker takes a time of 0 for "long ago".
 
     def time(self) -> float:
         return super().time() + self._ahead_s
