@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from minikafka import NewTopic
+from minikafka.client.network import retry_log
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 
@@ -154,7 +155,21 @@ def pytest_runtest_protocol(
                 warnings.simplefilter("ignore", ResourceWarning)
             gc.collect()
         gc.freeze()
+        silence_open_clients()
     return result
+
+
+def silence_open_clients() -> None:
+    """Keep the clients that a file has left open out of the logs of later tests.
+
+    An outbox's courier, for example, may connect just after its test has closed the senders. Its
+    client would then warn every minute that the broker is gone.
+    """
+    process = retry_log._process()
+    with process.lock:
+        for each in list(process.logs):
+            each._log = lambda event: None
+            each.close()
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
