@@ -50,7 +50,7 @@ class Broker(ControlledKafka):
     def __init__(
         self,
         *options: str,
-        data_dir: Path | None = None,
+        data_dir: Path | str | None = None,
         node_id: int = 1,
         port: int = 0,
         controller_port: int = 0,
@@ -71,7 +71,7 @@ class Broker(ControlledKafka):
         package prometheus-client.
         """
         self._temporary = None if data_dir else new_directory()
-        self.data_dir = data_dir or Path(self._temporary or "", "data")
+        self.data_dir = Path(data_dir) if data_dir else Path(self._temporary or "", "data")
         self.log_file = self.data_dir.with_name(f"{self.data_dir.name}.log")
         self.options = options
         self.node_id = node_id

@@ -43,7 +43,7 @@ class Cluster(ControlledKafka):
         *options: str,
         nodes: int = 3,
         voters: int | None = None,
-        data_dir: Path | None = None,
+        data_dir: Path | str | None = None,
         ports: Sequence[Ports] = (),
         route: Route | None = None,
         on_line: OnLine | None = None,
@@ -61,7 +61,7 @@ class Cluster(ControlledKafka):
         if nodes < 1:
             raise ValueError(f"nodes must be at least 1, not {nodes}")
         self._options = options
-        self._data_dir = data_dir
+        self._data_dir = Path(data_dir) if data_dir else None
         self._route = route
         self._on_line = on_line
         self._environment = environment
@@ -74,7 +74,7 @@ class Cluster(ControlledKafka):
         self._voters = list(self._ports)[:voters]
         self._authority_dir = None
         if SECURE in options and self._voters:
-            self._authority_dir = data_dir or new_directory()
+            self._authority_dir = self._data_dir or new_directory()
         self.brokers = {node_id: self._broker(node_id) for node_id in self._ports}
 
     def __enter__(self) -> Self:

@@ -5,6 +5,7 @@ import signal
 import subprocess
 import sys
 import threading
+from contextlib import closing
 from unittest.mock import Mock, patch
 
 import pytest
@@ -104,6 +105,12 @@ def test_a_broker_that_does_not_start_says_why(tmp_path):
     with pytest.raises(BrokerFailed, match=r"node 1 .*'chapter'"):
         broker.start()
     assert not broker.is_running
+
+
+def test_the_data_directory_may_be_a_string(tmp_path):
+    with closing(Broker(data_dir=str(tmp_path / "node"))) as broker:
+        assert broker.data_dir == tmp_path / "node"
+        assert broker.log_file == tmp_path / "node.log"
 
 
 def test_log_lines_go_to_the_caller(tmp_path):

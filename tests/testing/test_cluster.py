@@ -3,6 +3,7 @@
 import socket
 import sys
 from collections.abc import Sequence
+from contextlib import closing
 
 import pytest
 
@@ -37,6 +38,11 @@ def test_the_ports_determine_the_number_of_nodes():
 
 def test_a_single_node_has_no_voters(tmp_path):
     assert Cluster(nodes=1, data_dir=tmp_path).brokers[1].options == ()
+
+
+def test_the_data_directory_may_be_a_string(tmp_path):
+    with closing(Cluster(nodes=1, data_dir=str(tmp_path))) as cluster:
+        assert cluster.brokers[1].data_dir == tmp_path / "node-1"
 
 
 @pytest.mark.parametrize("count", [0, -1])
