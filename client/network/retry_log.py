@@ -92,15 +92,10 @@ class RetryLog:
         """Note that a connection has opened."""
         self._log(lambda _: self._warnings.broker_reached(address))
 
-    def is_lost(self) -> bool:
-        """Return whether the cluster is down or only just back; see `is_cluster_lost`."""
+    def is_lost(self, least_ms: int = 0) -> bool:
+        """Return whether the cluster has been down for `least_ms`, or is only just back."""
         with _process().lock:
-            return self._warnings.is_lost(self._now_ms())
-
-    def is_down(self) -> bool:
-        """Return `is_lost`, but False if a connection has only just broken."""
-        with _process().lock:
-            return self._warnings.is_down(self._now_ms())
+            return self._warnings.is_lost(self._now_ms(), least_ms)
 
     def _log(self, event: Callable[[int], str | None]) -> None:
         with _process().lock:

@@ -96,15 +96,16 @@ class RetryWarnings:
         self._reported_brokers: set[str] = set()
         self._quiet_until_ms: dict[Hashable, int] = {}
 
-    def is_lost(self, now_ms: int) -> bool:
-        """Return whether no broker responds, or the cluster has only just come back."""
-        is_silent = self._silence is not None and now_ms - self._silence.last_ms <= FORGET_AFTER_MS
-        return is_silent or now_ms < self._recovering_until_ms
+    def is_lost(self, now_ms: int, least_ms: int = 0) -> bool:
+        """Return whether no broker has responded for `least_ms`, or the cluster is only just back.
 
-    def is_down(self, now_ms: int) -> bool:
-        """Return `is_lost`, but False if a connection has only just broken."""
-        is_brief = self._silence is not None and self._silence.length_ms < RETRIED_WITHIN_MS
-        return now_ms < self._recovering_until_ms or (self.is_lost(now_ms) and not is_brief)
+        With the default, one broken connection is enough, until a broker responds.
+        """
+        if now_ms < self._recovering_until_ms:
+            return True
+        if (silence := self._silence) is None:
+            return False
+        return silence.length_ms >= least_ms and now_ms - silence.last_ms <= FORGET_AFTER_MS
 
     def connection_failed(self, now_ms: int) -> None:
         """Note that a connection broke or did not open; the client now asks for metadata."""
