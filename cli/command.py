@@ -23,7 +23,8 @@ import click
 from click.core import ParameterSource
 
 from ..client.admin import AdminClient
-from ..client.administration.remedy import Remedy, how_to_allow, is_denial
+from ..client.administration.permissions import is_denial
+from ..client.administration.remedy import Remedy, how_to_allow
 from ..client.blocking.background_loop import AsyncioClient, new_loop
 from ..client.errors import (
     AuthenticationFailed,

@@ -23,7 +23,7 @@ from typing import Final, NamedTuple
 import click
 
 from ...client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
-from ...client.administration.permissions import DENIED
+from ...client.administration.permissions import if_allowed
 from ...client.administration.positions import is_share_group, read_offsets, write_offsets
 from ...client.administration.remedy import Remedy, naming
 from ...client.consumer import Consumer
@@ -239,12 +239,7 @@ async def _is_plain_copy(destination: Bootstrap, topic: str) -> bool:
     A script that keeps such a copy up to date has to go on working.
     """
     async with await command.connect_admin(destination) as target:
-        try:
-            saved = await target.list_group_offsets(COPY_GROUP, [TopicPartition(topic, 0)])
-        except KafkaError as error:
-            if error.code not in DENIED:
-                raise
-            return False
+        saved = await if_allowed(target.list_group_offsets(COPY_GROUP, [TopicPartition(topic, 0)]))
     if saved:
         click.echo(
             f"warning: continuing an earlier version's copy of {topic}, which lacks the queue's "

@@ -11,14 +11,13 @@ from .side_topics import look_up
 
 T = TypeVar("T")
 
-DENIED: Final = frozenset(
-    {
-        ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
-        ErrorCode.GROUP_AUTHORIZATION_FAILED,
-        ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-    }
-)
+DENIED: Final = frozenset(each for each in ErrorCode if each.name.endswith("_AUTHORIZATION_FAILED"))
 _FIRST_VERSION_WITH_OPERATIONS: Final = 8
+
+
+def is_denial(error: BaseException) -> bool:
+    """Return whether an error says that the user lacks a permission in the cluster."""
+    return isinstance(error, KafkaError) and error.code in DENIED
 
 
 async def if_allowed(request: Awaitable[T]) -> T | None:

@@ -16,6 +16,7 @@ from typing import Final
 from ...protocol.acl_command import Grant, grant_command
 from ...protocol.errors import KafkaError
 from ...transport.connector import Connector
+from .permissions import is_denial
 
 TO_ALLOW: Final = "; to allow it"
 UNKNOWN_USER: Final = "User:NAME"
@@ -37,11 +38,6 @@ class Remedy:
         commands = [grant_command(self._principal, each) for each in self._grants]
         line = " && ".join(filter(None, commands)) if all(commands) else ""
         return f"{TO_ALLOW}{self._case}: {line or SEE_LOG}"
-
-
-def is_denial(error: BaseException) -> bool:
-    """Return whether an error says that the user lacks a permission in the cluster."""
-    return isinstance(error, KafkaError) and error.code.name.endswith("_AUTHORIZATION_FAILED")
 
 
 def how_to_allow(error: BaseException, *remedies: Remedy) -> str:

@@ -28,7 +28,8 @@ from ....protocol.errors import ErrorCode, KafkaError
 from ....protocol.topic_partition import TopicPartition
 from ...admin import AdminClient
 from ...administration.configs import ConfigResource
-from ...administration.remedy import Remedy, add_remedy, is_denial
+from ...administration.permissions import is_denial
+from ...administration.remedy import Remedy, add_remedy
 from ...consume.feed import PartitionFeed
 from ...consumer import Consumer
 from ...copies import COMPRESSION, MAX_RECORD_BYTES, is_refusal, without_timestamp

@@ -23,7 +23,7 @@ from ...admin import AdminClient
 from ...administration import configs
 from ...administration.configs import ConfigChange, ConfigEntry, ConfigResource
 from ...administration.durability import set_config
-from ...administration.remedy import is_denial
+from ...administration.permissions import if_allowed, is_denial
 from ...administration.side_topics import ensure_topic
 from ...feed import Feed
 from ...network import requests
@@ -111,12 +111,8 @@ class _Setup(AdminClient):
 
     async def describe_if_allowed(self, resource: ConfigResource) -> Configs:
         """Return the configs of a resource, or an empty dict if this client may not read them."""
-        try:
-            return (await self.describe_configs([resource]))[resource]
-        except KafkaError as error:
-            if not is_denial(error):
-                raise
-            return {}
+        found = await if_allowed(self.describe_configs([resource]))
+        return {} if found is None else found[resource]
 
     async def isolate(self, found: Configs, level: str) -> None:
         """Set the group's isolation level; raises KafkaError if the user has set the other one."""
