@@ -18,7 +18,7 @@ from ...client.reading import Reader, read_last, read_range
 from ...client.record import ConsumerRecord
 from ...client.work.dead_letters.resend_log import ResendLog
 from ...client.work.partitions import finished
-from ...client.work.shares.group import DEAD_LETTER_VERSION
+from ...client.work.shares.group import writes_dead_letters
 from ...protocol.acl_command import grant
 from ...protocol.envelope import id_in
 from ...protocol.errors import ErrorCode, KafkaError
@@ -80,7 +80,7 @@ class StoredQueue(QueueAdmin):
     @property
     def has_share_groups(self) -> bool:
         """Whether the cluster can run a queue that has `share=True`."""
-        return (self._require_running().feature_level("share.version") or 0) >= DEAD_LETTER_VERSION
+        return writes_dead_letters(self._require_running())
 
     @property
     def job_offsets(self) -> dict[TopicPartition, range]:

@@ -24,7 +24,13 @@ from ...client.administration.side_topics import SideTopic, configs_of, ensure_t
 from ...client.group.coordinator import Coordinator
 from ...client.network.network import ANY_NODE
 from ...client.work.deleting import see_topic
-from ...client.work.shares.group import COPY, DEAD_LETTER_VERSION, LIMIT, WINDOW
+from ...client.work.shares.group import (
+    COPY,
+    DEAD_LETTER_VERSION,
+    LIMIT,
+    WINDOW,
+    writes_dead_letters,
+)
 from ...client.work.statistics import WorkStatistics
 from ...client.work.supervisor import SideTask, Supervisor
 from ...protocol.errors import ErrorCode, KafkaError
@@ -160,7 +166,7 @@ class Upkeep(AdminClient):
             log.warning("cannot apply keep_done to topic %r: %s", topic.name, error)
 
     def _require_share_groups(self) -> None:
-        if (self._require_running().feature_level("share.version") or 0) < DEAD_LETTER_VERSION:
+        if not writes_dead_letters(self._require_running()):
             raise UnsupportedByCluster(
                 "a queue needs share groups with dead letters (Apache Kafka 4.4, share.version="
                 f"{DEAD_LETTER_VERSION}): on this cluster, use Queue({self._queue.name!r}, "

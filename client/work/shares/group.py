@@ -27,6 +27,7 @@ from ...administration.permissions import if_allowed, is_denial
 from ...administration.side_topics import ensure_topic
 from ...feed import Feed
 from ...network import requests
+from ...network.network import Network
 from ..dead_letters.writing import brokers_topic
 from ..dispatcher import log
 
@@ -60,6 +61,11 @@ class GroupLimits(NamedTuple):
     """How many offsets the broker delivers, from the oldest unfinished record on."""
     brokers_topic: str
     """Where the brokers write the dead letter of a record after its last delivery."""
+
+
+def writes_dead_letters(network: Network) -> bool:
+    """Return whether the brokers write dead letters for share groups; needs an open connection."""
+    return (network.feature_level("share.version") or 0) >= DEAD_LETTER_VERSION
 
 
 def default_dead_letter_topic(group_id: str) -> str:
@@ -103,7 +109,7 @@ class _Setup(AdminClient):
 
     def require_dead_letters(self) -> None:
         """Raise UnsupportedByCluster if the brokers would drop a record at the delivery limit."""
-        if (self._require_running().feature_level("share.version") or 0) < DEAD_LETTER_VERSION:
+        if not writes_dead_letters(self._require_running()):
             raise UnsupportedByCluster(
                 f"{self.group} could lose jobs, because the brokers write no dead letters: upgrade "
                 f"the feature share.version to {DEAD_LETTER_VERSION}, or use a consumer group"
