@@ -18,12 +18,12 @@ from ...client.network.requests import EARLIEST, list_offsets
 from ...client.reading import Reader, Scan
 from ...client.work.deleting import see_topic
 from ...client.work.real_time import monotonic_s
-from ...protocol.dead_letters import TOPIC_PREFIX
 from ...protocol.envelope import id_in
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..channel import TIMEOUT_MS, QueueChannel, send_instructions
 from ..cluster import QueueCluster
+from ..formats.names import owned_by
 
 MAX_AGE_MS: Final = 24 * 3600 * 1000
 MAX_SPARE_RECORDS: Final = 10_000
@@ -79,7 +79,7 @@ class ChannelRewrite:
         jobs = (await see_topic(network, self._topic)).epochs
         found = await self._scan(ids, [*delayed, *jobs])
         try:
-            letters = (await see_topic(network, TOPIC_PREFIX + self._topic)).epochs
+            letters = (await see_topic(network, owned_by(self._topic).letters)).epochs
             return found | await self._scan(ids, letters)
         except KafkaError as error:
             # Workers of earlier releases needed no permission to read the dead letters.
