@@ -36,7 +36,6 @@ from ..permissions import BENCH_TOPIC
 from ..terminal.table import counted
 from .in_flight import InFlight
 
-TOPIC: Final = BENCH_TOPIC
 NO_OUTPUT: Final = "none"
 MAX_IN_FLIGHT: Final = 100_000
 BATCH_RECORDS: Final = 1000
@@ -52,7 +51,7 @@ TopicAlreadyExists: Final = error_class(ErrorCode.TOPIC_ALREADY_EXISTS)
 topic_option: Final = click.option(
     "--topic",
     metavar="NAME",
-    default=TOPIC,
+    default=BENCH_TOPIC,
     show_default=True,
     help="Topic to use. The default topic is deleted at the end, others are kept.",
 )
@@ -303,7 +302,7 @@ async def _send(bootstrap: Bootstrap, load: Load, output: str) -> Measurement:
 
 
 async def _consume(bootstrap: Bootstrap, topic: str, record_count: int, output: str) -> None:
-    if topic != TOPIC:
+    if topic != BENCH_TOPIC:
         await _read(bootstrap, topic, record_count, output)
         return
     load = Load(topic, record_count)
@@ -378,8 +377,8 @@ async def _topic(bootstrap: Bootstrap, load: Load) -> AsyncGenerator[None]:
         try:
             yield
         finally:
-            if load.topic == TOPIC:
-                await admin.delete_topics([TOPIC])
+            if load.topic == BENCH_TOPIC:
+                await admin.delete_topics([BENCH_TOPIC])
 
 
 def _print_window(measurement: Measurement, now_s: float, output: str) -> None:
