@@ -315,6 +315,8 @@ class Producer(Client["_Running"]):
         A batch that exceeds the topic's `max.message.bytes` is sent again in smaller batches. Only
         a single record above the limit fails, with MESSAGE_TOO_LARGE.
         """
+        # A blocking producer bypasses this method for records that need no wait and raise no error.
+        # So a new check also belongs in `blocking/posting.py::PostingProducer.post`.
         running = self._running
         if running is None or running.sender.refusal is not None:
             running = self._require_accepting()

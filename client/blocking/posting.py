@@ -16,7 +16,6 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from ...protocol.records import RecordHeader
-from ..network.metadata import TopicInfo
 from ..produce.accumulator import BATCH_FULL, record_bytes
 from ..produce.delivery import Delivery
 from ..produce.partitioner import FunctionPartitioner
@@ -70,11 +69,12 @@ class PostingProducer(Producer):
         count, settings = len(self._posted) + 1, self._settings
         free_bytes = settings.buffer_memory_bytes - running.accumulator.buffered_bytes
         max_bytes = min(MAX_POSTED_RECORD_BYTES, settings.max_record_bytes)
+        partition_count = len(known.partitions)
         if (
             running.waiting
             or count > min(MAX_POSTED, free_bytes // MAX_POSTED_RECORD_BYTES)
             or record_bytes(key, value, pairs) > max_bytes
-            or not _is_within(0 if partition is None else partition, 0, len(known.partitions) - 1)
+            or not _is_within(0 if partition is None else partition, 0, partition_count - 1)
         ):
             return False
         # The clock is read last, because `send` reads it too, and a test's clock may count calls.
@@ -84,7 +84,8 @@ class PostingProducer(Producer):
             return False
 
         def append() -> None:
-            chosen = self._partition_of(known, key) if partition is None else partition
+            if (chosen := partition) is None:
+                chosen = self._partitioner.partition(topic, key, partition_count, known.available)
             record = (topic, chosen, timestamp_ms, key, value, pairs)
             result, delivery = running.sender.append_posted(record)
             self._posted.discard(on_appended)
@@ -95,9 +96,6 @@ class PostingProducer(Producer):
         self._posted.add(on_appended)
         running.network.loop.call_soon_threadsafe(append)
         return True
-
-    def _partition_of(self, topic: TopicInfo, key: bytes | None) -> int:
-        return self._partitioner.partition(topic.name, key, len(topic.partitions), topic.available)
 
 
 def _copy_of(headers: Any) -> Sequence[RecordHeader] | None:
