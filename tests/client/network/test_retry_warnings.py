@@ -81,6 +81,15 @@ def test_the_cluster_counts_as_lost_until_its_old_requests_have_failed():
     assert [warnings.is_lost(5000 + GRACE_MS + each) for each in (-1, 0)] == [True, False]
 
 
+def test_a_caller_can_ignore_a_connection_that_has_only_just_broken():
+    warnings = RetryWarnings()
+    warnings.connection_failed(0)
+    assert warnings.is_lost(0)
+    assert not warnings.is_lost(5000, least_ms=3000)
+    warnings.connection_failed(3000)
+    assert warnings.is_lost(3000, least_ms=3000)
+
+
 def test_a_failure_that_no_client_has_followed_up_is_forgotten():
     warnings = RetryWarnings()
     warnings.connection_failed(0)
