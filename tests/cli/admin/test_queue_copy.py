@@ -18,6 +18,7 @@ from minikafka.client.blocking.background_loop import background_loop
 from minikafka.client.delay.steps import PARKED
 from minikafka.client.work.runners import Tasks
 from minikafka.tasks import Job, Queue, QueueWorker, Reject, Retry, current_attempt
+from minikafka.tasks.admin.state import QueueState
 from minikafka.tasks.admin.stored import StoredQueue
 from minikafka.tasks.formats.names import owned_by
 from minikafka.tasks.sending import close_senders
@@ -96,12 +97,16 @@ class Shop:
     def work(self, *expected: str) -> Counter[str]:
         """Run a worker until it has made these calls and no job waits; return all its calls."""
 
+        def is_settled(state: QueueState) -> bool:
+            # A worker stores its schedules after a random wait, which may outlast its jobs.
+            return not state.waiting and len(state.schedules) >= len(self.queue.schedules)
+
         async def work() -> None:
             options = {"connector": PLAINTEXT, "request_timeout_ms": DEADLINE_MS}
             stored = StoredQueue(self.owned.jobs, bootstrap_servers=self.servers, **options)
             async with asyncio.timeout(DEADLINE_S), stored, self.working():
                 await until(lambda: Counter(self.calls) >= Counter(expected))
-                while (await stored.describe_queue(self.owned.jobs, 0)).waiting:
+                while not is_settled(await stored.describe_queue(self.owned.jobs, 0)):
                     await asyncio.sleep(0.02)
 
         self.calls.clear()
