@@ -29,6 +29,7 @@ class Elections:
 
     __slots__ = (
         "compared_end",
+        "elr",
         "loaded_high_watermark",
         "lossy_epoch",
         "matched_epoch",
@@ -38,6 +39,8 @@ class Elections:
     )
 
     def __init__(self) -> None:
+        self.elr: tuple[int, ...] = ()
+        """The eligible leader replicas: those outside the ISR that may be elected."""
         self.unclean_epoch = NO_EPOCH
         """The leader epoch that began with the last unclean election."""
         self.lossy_epoch = NO_EPOCH
@@ -50,14 +53,15 @@ class Elections:
         later records are damaged, the replica reports this position, and not its log end, in an
         election after a crash."""
         self.unverified_batch: BatchHeader | None = None
-        """The last batch of the log after a crash, if no checkpoint confirms its leader epoch.
-        No checksum covers that field, and a wrong epoch could hide that the log has diverged. So a
-        follower first compares this batch with the leader's."""
+        """The last batch of the log after a start, if it is uncommitted or no checkpoint confirms
+        its leader epoch. No checksum covers that field, and a wrong epoch could hide that the log
+        has diverged. So a follower first compares this batch with the leader's."""
         self.compared_end: tuple[int, int] | None = None
         """The leader epoch and our end offset at the last comparison that our batch passed."""
         self.refetch_offset: int | None = None
-        """The offset of our last batch if it cannot be compared, because the leader has compacted
-        its own. The follower removes it after the next fetch, and copies what the leader has."""
+        """The start of our batches that cannot be compared, because the leader has compacted its
+        own. The follower removes them after the next fetch, and copies what the leader has. This
+        stays set if the leader changes, because the batches still have not been compared."""
 
 
 class EndCopy(NamedTuple):

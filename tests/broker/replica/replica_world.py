@@ -358,7 +358,10 @@ class World:
         broker = self.brokers[question.follower_id]
         if question.asked.partition is not broker.partition or not question.asked.is_current:
             return False
-        apply_response(question.asked.partition, answer, broker.replicas.files, self.wall.now_ms())
+        asked, files, now_ms = question.asked, broker.replicas.files, self.wall.now_ms()
+        apply_response(
+            asked.partition, answer, files, now_ms, question.follower_id, asked.to_verify
+        )
         broker.flush()
         return True
 

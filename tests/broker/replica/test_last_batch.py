@@ -84,27 +84,35 @@ def test_a_batch_of_the_leaders_epoch_is_removed_before_the_leader_writes_its_ow
     [{"base_offset": 3}, {"record_count": 1}, {"attributes": 0x40}],
     ids=["removed", "thinned out", "with a delete horizon"],
 )
-def test_a_last_batch_stays_if_the_leader_has_compacted_it(world: World, compacted) -> None:
+@pytest.mark.parametrize("is_eligible", [True, False])
+def test_a_last_batch_that_the_leader_has_compacted_stays_only_in_an_eligible_replica(
+    world: World, compacted, is_eligible: bool
+) -> None:
     world.produce(1, b"b", b"c")
     world.fetch(2, 3, rounds=2)
     restart(world, 2)
     elect(world, 1, epoch=0)
+    world.partition(2).elections.elr = (2,) if is_eligible else ()
     fetch_compacted(world, 2, **compacted)
-    assert world.ask(2).partition.fetch_offset == 3
+    assert world.ask(2).partition.fetch_offset == (3 if is_eligible else 0)
     world.fetch(2)
     assert world.values(2) == {0: b"a", 1: b"b", 2: b"c"}
 
 
-@pytest.mark.parametrize("has_led", [False, True])
+@pytest.mark.parametrize(
+    ("has_led", "high_watermark", "end_offset"), [(False, 0, 0), (False, 1, 1), (True, 1, 3)]
+)
 def test_a_follower_behind_the_high_watermark_replaces_a_compacted_batch_unless_it_has_led(
-    world: World, has_led: bool
+    world: World, has_led: bool, high_watermark: int, end_offset: int
 ) -> None:
+    """It replaces the whole epoch if it does not know any record of that to be committed."""
     world.produce(1, b"b", b"c")
     world.fetch(2, 3, rounds=2)
     restart(world, 2)
     elect(world, 1, epoch=0)
     world.produce(1, b"d")
     world.partition(1).high_watermark = 4
+    world.partition(2).high_watermark = high_watermark
     fetch_compacted(world, 2, record_count=1)
     if has_led:
         world.partition(2).suspend(False)
@@ -112,4 +120,4 @@ def test_a_follower_behind_the_high_watermark_replaces_a_compacted_batch_unless_
         elect(world, 3, epoch=2)
         world.fetch(2)  # This removes its epoch without records.
     world.fetch(2)
-    assert world.partition(2).log.log_end_offset == (3 if has_led else 1)
+    assert world.partition(2).log.log_end_offset == end_offset

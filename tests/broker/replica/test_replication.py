@@ -425,7 +425,7 @@ def test_a_compacted_follower_removes_only_the_epochs_that_the_cluster_lost(worl
     answer = FetchResponsePartition(
         partition_index=0, error_code=ErrorCode.OFFSET_OUT_OF_RANGE, high_watermark=-1, records=b""
     )
-    while apply_response(follower, answer, world.brokers[1].replicas.files, WALL_MS):
+    while apply_response(follower, answer, world.brokers[1].replicas.files, WALL_MS, 1, None):
         pass
     assert world.values(1) == {0: b"a"}
 
