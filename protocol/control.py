@@ -512,18 +512,43 @@ class LogEnd(NamedTuple):
 
 
 UNKNOWN_CRC: Final = -1
+"""Stands for the CRC of a batch that cannot be read, or that compaction has changed."""
 
 
 class EpochStart(NamedTuple):
-    """The first batch of a leader epoch in a log; `crc` is UNKNOWN_CRC if it cannot be read.
+    """The first batch of a leader epoch in a log: its offset, and its CRC or UNKNOWN_CRC.
 
-    With `is_log_start`, the epoch may have begun earlier, in records that are deleted.
+    With `may_begin_earlier`, the records just before it are deleted or compacted away.
     """
 
     epoch: int
     offset: int
     crc: int
-    is_log_start: bool
+    may_begin_earlier: bool
+
+
+class EpochEnd(NamedTuple):
+    """The last batch of a leader epoch in a log: its base offset, and its CRC or UNKNOWN_CRC."""
+
+    epoch: int
+    offset: int
+    crc: int
+
+
+class LogDetails(NamedTuple):
+    """What shows whether two logs diverge, even if a bit of a leader epoch has flipped."""
+
+    confirmed_epoch: int
+    """The last epoch that no single flipped bit can have raised: that of the last batch, or of the
+    batch before it."""
+    is_empty: bool = False
+    """Whether the log has no records. Its last epoch is then that of its next record."""
+    epoch_starts: tuple[EpochStart, ...] = ()
+    """The epochs that begin at or above the saved high watermark. Logs can diverge only there."""
+    epoch_ends: tuple[EpochEnd, ...] = ()
+    """The epochs that end above the saved high watermark."""
+    may_have_later_epoch: bool = False
+    """Whether its last batch has a lower epoch than the one before. One of them is wrong."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -537,14 +562,8 @@ class ReportLogEnds:
     """Whether the other replicas have had time to report since this broker's first report."""
     are_torn: bool = later_field(False)
     """Whether these logs go on after a tear at their reported ends, which a repair may fill."""
-    confirmed_epochs: tuple[int, ...] = later_field(())
-    """For each log, its last epoch that no single flipped bit can have raised: `last_epoch`, or
-    that of the batch before the last one."""
-    are_empty: tuple[bool, ...] = later_field(())
-    """For each log, whether it has no records. Its `last_epoch` is then that of its next record."""
-    epoch_starts: tuple[tuple[EpochStart, ...] | None, ...] = later_field(())
-    """For each log, the leader epochs that begin at or above its saved high watermark. Logs can
-    diverge only there. None if damage keeps the log from being loaded."""
+    details: tuple[LogDetails, ...] = later_field(())
+    """For each of `log_ends`. Releases up to 0.6.0 send none."""
 
 
 class FaultyReplica(NamedTuple):

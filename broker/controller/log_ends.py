@@ -13,18 +13,19 @@ other replicas can fill that.
 
 A broker reports less than it has if a flipped bit has raised its last leader epoch, and then
 possibly the offset -1 (see `node.leaderless`). It notices that only if the epoch has not begun yet.
-So it also reports a *confirmed epoch*, which does not rely on the last batch alone, and where its
-latest epochs begin.
+So it also reports a *confirmed epoch*, which does not rely on the last batch alone, and the first
+and last batches of its latest epochs.
 """
 
-from itertools import compress
+from collections.abc import Mapping
 from typing import NamedTuple
 
-from ...protocol.control import UNKNOWN_CRC, EpochStart, ReportLogEnds
+from ...protocol.control import UNKNOWN_CRC, EpochEnd, EpochStart, LogDetails, ReportLogEnds
+from ...protocol.primitives import NO_EPOCH
 from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE, EpochAndOffset
 from .features import STORAGE_FORMAT
-from .partitions import UNKNOWN_END, all_partitions
+from .partitions import NO_LOG, UNKNOWN_END, all_partitions
 
 
 def can_report(image: Image, broker_id: int) -> bool:
@@ -39,38 +40,71 @@ class Report(NamedTuple):
     leader_epoch: int
     end: EpochAndOffset
     is_torn: bool
-    confirmed_epoch: int
-    is_empty: bool
-    epoch_starts: tuple[EpochStart, ...] | None
+    details: LogDetails
 
     def continues(self, other: "Report") -> bool:
         """Return whether this log has all records of the other, even if a bit of an epoch flipped.
 
         It must reach the same offset, have the other's last epoch before its own last batch, and
-        begin no epoch that contradicts the other log.
+        begin or end no epoch in a way that contradicts the other log.
         """
-        has_epoch = self.confirmed_epoch >= other.end.epoch
-        diverges = any(map(other._contradicts, self.epoch_starts or ()))
+        details = self.details
+        has_epoch = details.confirmed_epoch >= other.end.epoch
+        begins_otherwise = any(map(other._contradicts_start, details.epoch_starts))
+        ends_otherwise = any(map(other._contradicts_end, details.epoch_ends))
         return self.end.offset >= other.end.offset and (
-            other.is_empty or (has_epoch and not diverges)
+            other.details.is_empty or (has_epoch and not begins_otherwise and not ends_otherwise)
         )
 
-    def _contradicts(self, start: EpochStart) -> bool:
+    def _contradicts_start(self, start: EpochStart) -> bool:
         """Return whether a log in which an epoch begins like this lacks a record of this log."""
-        if self.epoch_starts is None:
-            return False  # This log is not loaded, and the damage may be in its last epoch.
+        if self.details.may_have_later_epoch:
+            return False
         # A later epoch is not enough. Its leader may have written other records at our last
         # offsets and failed, after which the next leader acknowledged ours (Raft, figure 8).
         if start.epoch > self.end.epoch:
             return start.offset < self.end.offset
         # One leader writes all records of an epoch. If it begins differently in two logs, a flipped
         # bit has given that epoch to one of the batches.
-        own = next((each for each in self.epoch_starts if each.epoch == start.epoch), start)
+        own = next((each for each in self.details.epoch_starts if each.epoch == start.epoch), start)
         if own.offset == start.offset:
-            # A batch that cannot be read is no reason to give up the end of the longer log.
-            return own.crc != start.crc and UNKNOWN_CRC not in (own.crc, start.crc)
+            return _are_different(own.crc, start.crc)
         later = own if own.offset > start.offset else start
-        return not later.is_log_start
+        return not later.may_begin_earlier
+
+    def _contradicts_end(self, last: EpochEnd) -> bool:
+        """Return whether a log in which an epoch ends like this lacks a record of this log."""
+        # A flipped bit can give the first batch of a later epoch our last epoch. That batch then
+        # seems to end our epoch, and hides that the later one begins before our end.
+        if last.epoch != self.end.epoch or last.offset >= self.end.offset:
+            return False
+        own = next((each for each in self.details.epoch_ends if each.epoch == last.epoch), last)
+        return _are_different(own.crc, last.crc)
+
+
+def _are_different(crc: int, other_crc: int) -> bool:
+    # A batch that cannot be compared is no reason to give up the end of the longer log.
+    return crc != other_crc and UNKNOWN_CRC not in (crc, other_crc)
+
+
+def _is_superseded(
+    broker_id: int, partition: PartitionImage, reports: Mapping[int, Report]
+) -> bool:
+    """Return whether a log must not win, because it lacks records of replicas in sync after it.
+
+    Its last epoch may be higher than theirs: a leader can acknowledge records of earlier epochs
+    without writing any (Raft, figure 8). It takes two such replicas, because one may be damaged.
+    """
+    report, left = reports[broker_id], dict(partition.last_isr_epochs)
+    epoch = max(report.end.epoch, left.get(broker_id, NO_EPOCH))
+    later = [
+        other
+        for each, other in reports.items()
+        if left.get(each, NO_EPOCH) > epoch and other.end != UNKNOWN_END
+    ]
+    return (
+        broker_id not in partition.elr and len(later) > 1 and not all(map(report.continues, later))
+    )
 
 
 class LogEnds:
@@ -82,21 +116,14 @@ class LogEnds:
 
     def add(self, report: ReportLogEnds) -> None:
         """Store the report of a broker."""
-        confirmed = dict(zip(report.log_ends, report.confirmed_epochs, strict=False))
-        empty = set(compress(report.log_ends, report.are_empty))
-        starts = dict(zip(report.log_ends, report.epoch_starts, strict=False))
+        details = dict(zip(report.log_ends, report.details, strict=False))
         for each in report.log_ends:
-            key = each.topic_id, each.partition, report.broker_id
-            end = EpochAndOffset(each.last_epoch, each.end_offset)
-            epoch = confirmed.get(each, each.last_epoch)  # Earlier releases report none.
-            self._reports[key] = Report(
+            self._reports[each.topic_id, each.partition, report.broker_id] = Report(
                 report.broker_epoch,
                 each.leader_epoch,
-                end,
+                EpochAndOffset(each.last_epoch, each.end_offset),
                 report.are_torn,
-                epoch,
-                each in empty,
-                starts.get(each, ()),
+                details.get(each, LogDetails(each.last_epoch)),
             )
 
     def forget(self, topic_id: bytes) -> None:
@@ -128,7 +155,10 @@ class LogEnds:
     def valid_reports(
         self, image: Image, topic_id: bytes, partition: PartitionImage
     ) -> dict[int, Report]:
-        """Return the reports of the replicas that still hold, by broker id."""
+        """Return the reports of the replicas that still hold, by broker id.
+
+        A log that `_is_superseded` counts as empty.
+        """
         reports: dict[int, Report] = {}
         for broker_id in partition.replicas:
             found = self._reports.get((topic_id, partition.index, broker_id))
@@ -137,4 +167,9 @@ class LogEnds:
             is_same_process = found.broker_epoch == image.brokers[broker_id].epoch
             if is_same_process and found.leader_epoch == partition.leader_epoch:
                 reports[broker_id] = found
-        return reports
+        return {
+            each: report._replace(end=NO_LOG)
+            if _is_superseded(each, partition, reports)
+            else report
+            for each, report in reports.items()
+        }

@@ -47,7 +47,7 @@ from ..metadata.records import PartitionChanged
 from ..raft.messages import NO_NODE, EpochAndOffset
 from ..raft.records import MetadataRecord
 
-_NO_LOG = EpochAndOffset(-1, 0)
+NO_LOG = EpochAndOffset(-1, 0)
 UNKNOWN_END = EpochAndOffset(-1, 1)
 """What a broker reports if damage hides the end of its log, which may be the longest of all."""
 
@@ -211,7 +211,7 @@ def _with_longest_log(partition: PartitionImage, able: list[int], rules: Partiti
         return (
             # Earlier releases do not report, and as followers they delete what the leader lacks.
             has_old_disk and broker_id not in rules.log_ends,
-            rules.log_ends.get(broker_id, _NO_LOG),
+            rules.log_ends.get(broker_id, NO_LOG),
             broker_id in able,
             has_old_disk,
             broker_id == partition.last_known_leader,

@@ -142,17 +142,29 @@ class UnloadedLog:
 
     def epoch_of_record(self, offset: int) -> int:
         """Return `epoch_at`, or else the epoch in the record's batch if that is intact."""
-        log, epoch = self.log, self.epoch_at(offset)
-        if epoch == NO_EPOCH and log.log_start_offset <= offset < log.written_offset:
+        epoch = self.epoch_at(offset)
+        if epoch == NO_EPOCH and (header := self._header_at(offset)):
+            return header.partition_leader_epoch
+        return epoch
+
+    def _header_at(self, offset: int) -> BatchHeader | None:
+        log = self.log
+        if log.log_start_offset <= offset < log.written_offset:
             with suppress(CorruptLog):
                 if part := log.read(offset, 1, log.written_offset):
-                    return read_header(part.read(0, HEADER_BYTES)).partition_leader_epoch
-        return epoch
+                    return read_header(part.read(0, HEADER_BYTES))
+        return None
 
     @property
     def last_epoch(self) -> int:
         """The leader epoch of the last record, or NO_EPOCH."""
         return self.epoch_of_record(self.log.log_end_offset - 1)
+
+    @property
+    def ends_in_lower_epoch(self) -> bool:
+        """Whether the last batch has a lower leader epoch than the one before it."""
+        last = self._header_at(self.log.log_end_offset - 1)
+        return last is not None and self.last_epoch < self.epoch_of_record(last.base_offset - 1)
 
     def _has_right_epoch(self, header: BatchHeader) -> bool:
         return self.epoch_at(header.last_offset) in (header.partition_leader_epoch, NO_EPOCH)

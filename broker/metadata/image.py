@@ -99,6 +99,8 @@ class PartitionImage:
     crash_epoch         the same for an ELR member that had crashed, whose disk may have lost
                         flushed records
     replaced            replicas that have not been in sync since their disk was replaced
+    last_isr_epochs     for each replica that has ever left the ISR: (its id, the leader epoch in
+                        which it last did); this also follows from the records
     """
 
     index: int
@@ -114,6 +116,7 @@ class PartitionImage:
     unclean_epoch: int = -1
     replaced: tuple[int, ...] = ()
     crash_epoch: int = -1
+    last_isr_epochs: tuple[tuple[int, int], ...] = ()
 
 
 _PARTITION_FIELDS = frozenset(each.name for each in fields(PartitionImage))
@@ -316,6 +319,10 @@ class Image:
             after = replace(after, unclean_epoch=after.leader_epoch)
         elif before and after.leader in before.elr and self.has_crashed(after.leader):
             after = replace(after, crash_epoch=after.leader_epoch)
+        if before and (left := set(before.isr).difference(after.isr)):
+            epochs = dict(before.last_isr_epochs) | dict.fromkeys(left, before.leader_epoch)
+            pairs = tuple((each, epochs[each]) for each in after.replicas if each in epochs)
+            after = replace(after, last_isr_epochs=pairs)
         partitions[index] = after
 
 

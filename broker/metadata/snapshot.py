@@ -26,7 +26,7 @@ from ..raft.records import encode
 from .image import LATEST_FORMAT, BrokerImage, Image, PartitionImage
 from .records import AclCreated, BrokerState, TopicCreated, decode
 
-VERSION = (2, LATEST_FORMAT)
+VERSION = (3, LATEST_FORMAT)
 """Raise the first number when the image gets a field, or `Image.apply` another rule."""
 ROWS_PER_PIECE = 500
 CHECKSUM_BYTES = 4

@@ -9,9 +9,11 @@ import asyncio
 import logging
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from itertools import pairwise
+from typing import NamedTuple
 
-from ...protocol.control import UNKNOWN_CRC, EpochStart, LogEnd, ReportLogEnds
-from ...protocol.control_frame import MAX_ELEMENTS
+from ...protocol.batch import BatchHeader
+from ...protocol.control import UNKNOWN_CRC, EpochEnd, EpochStart, LogDetails, LogEnd, ReportLogEnds
 from ...protocol.primitives import NO_EPOCH
 from ..controller.controller import Controller
 from ..controller.log_ends import can_report
@@ -33,9 +35,18 @@ TIMEOUT_MS = 5000
 FIRST_WARNING_S = 3.0
 WARNING_INTERVAL_S = 60.0
 MAX_NAMES_LOGGED = 5
-MAX_EPOCH_STARTS = 6
-"""Per log, so that a report of MAX_ELEMENTS logs fits into a frame."""
+MAX_LOGS = 500
+MAX_EPOCHS = 6
+"""The limits per report and per log, so that a report fits into a frame."""
 log = logging.getLogger("minikafka.cluster")
+
+
+class _Entry(NamedTuple):
+    """What a report says about one log."""
+
+    end: LogEnd
+    details: LogDetails
+    is_torn: bool
 
 
 class LeaderlessPartitions:
@@ -100,101 +111,55 @@ class LeaderlessPartitions:
             if partition.leader == NO_NODE and self._node_id in partition.replicas
         ]
 
-    def _torn_end(self, topic: TopicImage, image: PartitionImage) -> LogEnd | None:
-        """Return the end of this broker's replica before its first tear; None if it has none."""
-        unloaded = self._replicas.unloaded.get((topic.name, image.index))
-        if unloaded is None or not unloaded.tears:
-            return None
-        offset = unloaded.tears[0].start_offset
-        epoch = unloaded.epoch_of_record(offset - 1)
-        return LogEnd(topic.topic_id, image.index, image.leader_epoch, epoch, offset)
-
-    def _log_end(self, topic: TopicImage, image: PartitionImage) -> LogEnd | None:
-        """Return the end of this broker's replica; None if it will be known later."""
-        found = self._replicas.look_up(topic.name, image.index)
+    def _entry(self, topic: TopicImage, image: PartitionImage) -> _Entry | None:
+        """Return what to report about this broker's replica; None if that will be known later."""
         key = topic.topic_id, image.index, image.leader_epoch
-        if not isinstance(found, Partition):
-            unloaded = self._replicas.unloaded.get((topic.name, image.index))
-            if unloaded is not None and (epoch := unloaded.last_epoch) != NO_EPOCH:
-                return LogEnd(*key, epoch, unloaded.log.log_end_offset)
-            return LogEnd(*key, UNKNOWN_END.epoch, UNKNOWN_END.offset) if found.is_damaged else None
-        if found.leader_epoch != image.leader_epoch:
+        found = self._replicas.look_up(topic.name, image.index)
+        if isinstance(found, Partition):
+            if found.leader_epoch != image.leader_epoch or (end := _end_of(found)) is None:
+                return None
+            return _Entry(LogEnd(*key, *end), _details_of(found, *end), is_torn=False)
+        unloaded = self._replicas.unloaded.get((topic.name, image.index))
+        tears, may_have_later_epoch = unloaded.tears if unloaded else [], False
+        if unloaded and tears:
+            offset = tears[0].start_offset
+            epoch = unloaded.epoch_of_record(offset - 1)
+        elif unloaded and (epoch := unloaded.last_epoch) != NO_EPOCH:
+            offset, may_have_later_epoch = unloaded.log.log_end_offset, unloaded.ends_in_lower_epoch
+        elif found.is_damaged:
+            epoch, offset = UNKNOWN_END.epoch, UNKNOWN_END.offset
+        else:
             return None
-        # Not the latest epoch: its records may be lost. In an empty log, only the start is known.
-        start_offset, end_offset = found.log.log_start_offset, found.log.log_end_offset
-        epoch = found.epochs.epoch_at(max(end_offset - 1, start_offset)) if end_offset else NO_EPOCH
-        if start_offset < end_offset:
-            epoch = max(epoch, 0)  # If all its segments were missing, it knows none of its epochs.
-        elif epoch == NO_EPOCH and not found.start_check.may_lead:
-            return None  # The comparison of its start shows whether they are missing.
-        if epoch >= image.leader_epoch:
-            epoch, end_offset = _end_with_future_epoch(found, epoch)
-        return LogEnd(*key, epoch, end_offset)
-
-    def _replica_of(self, end: LogEnd) -> Partition | None:
-        topic = self._controller.image.topic_by_id(end.topic_id)
-        return self._replicas.find(topic.name, end.partition) if topic else None
-
-    def _is_empty(self, end: LogEnd) -> bool:
-        replica = self._replica_of(end)
-        return replica is not None and replica.log.log_start_offset == replica.log.log_end_offset
-
-    def _confirmed_epoch(self, end: LogEnd) -> int:
-        """Return the last leader epoch of a log, without relying on an unverified last batch."""
-        replica = self._replica_of(end)
-        if replica is None or (last := replica.elections.unverified_batch) is None:
-            return end.last_epoch
-        if replica.log.log_start_offset >= max(last.base_offset, 1):
-            return end.last_epoch  # The batches before it are deleted, and their epochs forgotten.
-        return min(end.last_epoch, replica.epochs.epoch_at(last.base_offset - 1))
-
-    def _epoch_starts(self, end: LogEnd) -> tuple[EpochStart, ...] | None:
-        """Return the first batches of the leader epochs since the saved high watermark."""
-        if (replica := self._replica_of(end)) is None:
-            return None
-        starts: list[EpochStart] = []
-        for epoch, offset in replica.epochs.entries[-MAX_EPOCH_STARTS:]:
-            if replica.elections.loaded_high_watermark <= offset < end.end_offset:
-                is_log_start = offset <= replica.log.log_start_offset
-                starts.append(EpochStart(epoch, offset, _crc_at(replica, offset), is_log_start))
-        return tuple(starts)
+        details = LogDetails(epoch, may_have_later_epoch=may_have_later_epoch)
+        return _Entry(LogEnd(*key, epoch, offset), details, is_torn=bool(tears))
 
     async def _report(
         self, waiting: Sequence[tuple[TopicImage, PartitionImage]], has_waited: bool
     ) -> None:
-        torn, whole = list[LogEnd](), list[LogEnd]()
-        for each in waiting:
-            if end := self._torn_end(*each):
-                torn.append(end)
-            elif end := self._log_end(*each):
-                whole.append(end)
-        await self._send(torn, has_waited, are_torn=True)
-        await self._send(whole, has_waited, are_torn=False)
-
-    async def _send(self, ends: list[LogEnd], has_waited: bool, *, are_torn: bool) -> None:
-        with suppress(ControllerUnavailable):
-            for first in range(0, len(ends), MAX_ELEMENTS):
-                some = tuple(ends[first : first + MAX_ELEMENTS])
-                request = ReportLogEnds(
-                    self._node_id,
-                    self._broker_epoch(),
-                    some,
-                    has_waited,
-                    are_torn,
-                    confirmed_epochs=tuple(map(self._confirmed_epoch, some)),
-                    are_empty=tuple(map(self._is_empty, some)),
-                    epoch_starts=tuple(map(self._epoch_starts, some)),
-                )
-                await self._controller.send_request(request, TIMEOUT_MS)
+        entries = [entry for each in waiting if (entry := self._entry(*each))]
+        for are_torn in (True, False):
+            alike = [each for each in entries if each.is_torn == are_torn]
+            with suppress(ControllerUnavailable):
+                for first in range(0, len(alike), MAX_LOGS):
+                    ends, details, _ = zip(*alike[first : first + MAX_LOGS], strict=True)
+                    request = ReportLogEnds(
+                        self._node_id, self._broker_epoch(), ends, has_waited, are_torn, details
+                    )
+                    await self._controller.send_request(request, TIMEOUT_MS)
 
 
-def _crc_at(replica: Partition, offset: int) -> int:
-    """Return the CRC of the batch at `offset`, or UNKNOWN_CRC if it cannot be read."""
-    try:
-        header = replica.log.header_at(offset)
-    except StorageError:  # For example, no file descriptor is left to open an older segment.
-        return UNKNOWN_CRC
-    return header.crc if header else UNKNOWN_CRC
+def _end_of(replica: Partition) -> tuple[int, int] | None:
+    """Return the last leader epoch and the end offset of a log; None if they are not known yet."""
+    # Not the latest epoch: its records may be lost. In an empty log, only the start is known.
+    start_offset, end_offset = replica.log.log_start_offset, replica.log.log_end_offset
+    epoch = replica.epochs.epoch_at(max(end_offset - 1, start_offset)) if end_offset else NO_EPOCH
+    if start_offset < end_offset:
+        epoch = max(epoch, 0)  # If all its segments were missing, it knows none of its epochs.
+    elif epoch == NO_EPOCH and not replica.start_check.may_lead:
+        return None  # The comparison of its start shows whether they are missing.
+    if epoch >= replica.leader_epoch:
+        return _end_with_future_epoch(replica, epoch)
+    return epoch, end_offset
 
 
 def _end_with_future_epoch(replica: Partition, last_epoch: int) -> tuple[int, int]:
@@ -210,6 +175,53 @@ def _end_with_future_epoch(replica: Partition, last_epoch: int) -> tuple[int, in
     if epoch >= replica.leader_epoch:
         return last_epoch, replica.log.log_end_offset
     return epoch, -1 if epoch == NO_EPOCH else last_committed
+
+
+def _details_of(replica: Partition, last_epoch: int, end_offset: int) -> LogDetails:
+    """Return the details of a log, which counts up to `end_offset`."""
+    high_watermark, entries = replica.elections.loaded_high_watermark, replica.epochs.entries
+    recent = [each for each in entries if each[1] < end_offset][-MAX_EPOCHS:]
+    starts, ends = list[EpochStart](), list[EpochEnd]()
+    for (epoch, offset), (_, next_offset) in pairwise([*recent, (NO_EPOCH, end_offset)]):
+        if offset >= high_watermark:
+            starts.append(_epoch_start(replica, epoch, offset))
+        if next_offset > high_watermark and (last := _header_at(replica, next_offset - 1)):
+            ends.append(EpochEnd(epoch, last.base_offset, _crc_of(last, next_offset - 1)))
+    is_empty = replica.log.log_start_offset == replica.log.log_end_offset
+    return LogDetails(_confirmed_epoch(replica, last_epoch), is_empty, tuple(starts), tuple(ends))
+
+
+def _confirmed_epoch(replica: Partition, last_epoch: int) -> int:
+    """Return the last leader epoch of a log, without relying on an unverified last batch."""
+    if (last := replica.elections.unverified_batch) is None:
+        return last_epoch
+    if replica.log.log_start_offset >= max(last.base_offset, 1):
+        return last_epoch  # The batches before it are deleted, and their epochs forgotten.
+    return min(last_epoch, replica.epochs.epoch_at(last.base_offset - 1))
+
+
+def _epoch_start(replica: Partition, epoch: int, offset: int) -> EpochStart:
+    may_begin_earlier = offset <= replica.log.log_start_offset
+    if not may_begin_earlier and (before := _header_at(replica, offset - 1)):
+        # A follower that has copied a compacted log never got the batches in its gaps.
+        may_begin_earlier = before.base_offset >= offset
+    crc = _crc_of(_header_at(replica, offset), offset)
+    return EpochStart(epoch, offset, crc, may_begin_earlier)
+
+
+def _header_at(replica: Partition, offset: int) -> BatchHeader | None:
+    """Return the header of the batch with `offset`, or of the next; None if it cannot be read."""
+    try:
+        return replica.log.header_at(offset)
+    except StorageError:  # For example, no file descriptor is left to open an older segment.
+        return None
+
+
+def _crc_of(header: BatchHeader | None, offset: int) -> int:
+    """Return the CRC with which the batch at `offset` was written, or UNKNOWN_CRC."""
+    if header is None or header.base_offset > offset or header.is_changed_by_compaction:
+        return UNKNOWN_CRC
+    return header.crc
 
 
 def _log_wait(image: Image, waiting: Sequence[tuple[TopicImage, PartitionImage]]) -> None:

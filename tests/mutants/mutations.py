@@ -1419,17 +1419,17 @@ MUTATIONS = (
     ),
     _mutation(
         "damage: a flipped epoch hides a divergence",
-        "broker/replica/following.py",
-        "leaders != own",
-        "False",
+        "broker/replica/fetcher.py",
+        "is_diverging = leaders != last",
+        "is_diverging = False",
         "tests/damage/test_offsets.py"
         "::test_a_follower_compares_a_last_batch_that_alone_shows_its_epoch",
     ),
     _mutation(
         "damage: a flipped epoch wins the election",
         "broker/node/leaderless.py",
-        "if epoch >= image.leader_epoch:",
-        "if False:",
+        "if epoch >= replica.leader_epoch:\n        return _end",
+        "if False:\n        return _end",
         "tests/damage/test_offsets.py::test_a_log_with_a_raised_last_epoch_loses_the_election",
     ),
     _mutation(

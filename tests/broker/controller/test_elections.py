@@ -10,7 +10,7 @@ from minikafka.broker.controller.partitions import Election
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.raft.messages import NO_NODE
-from minikafka.protocol.control import EpochStart
+from minikafka.protocol.control import EpochStart, LogDetails
 from minikafka.protocol.errors import ErrorCode
 
 from .story import Story, result_of
@@ -131,8 +131,8 @@ def test_the_only_batch_of_an_epoch_beats_an_eligible_log_only_if_that_is_empty(
     story.register(2, has_crashed=True)
     for line in ("unfence 1", "unfence 2", "unfence 3", "log 1 0 5"):
         story.play(line)
-    story.report(2, last_epoch=1, end_offset=9, are_empty=(is_empty,))
-    story.report(3, last_epoch=1, end_offset=10, confirmed_epochs=(0,))
+    story.report(2, last_epoch=1, end_offset=9, details=(LogDetails(1, is_empty),))
+    story.report(3, last_epoch=1, end_offset=10, details=(LogDetails(0),))
     assert story.partition.leader == leader
 
 
@@ -152,12 +152,12 @@ def test_the_only_batch_of_an_epoch_beats_an_eligible_log_only_if_that_is_empty(
 def test_a_longer_log_beats_an_eligible_one_only_if_their_epochs_agree(
     start: EpochStart, leader: int
 ) -> None:
-    assert leader_among(start, epoch_starts=((EpochStart(1, 5, 77, False),),)) == leader
+    assert leader_among(start, EpochStart(1, 5, 77, False)) == leader
 
 
 def test_an_eligible_log_may_have_deleted_the_beginning_of_an_epoch() -> None:
     eligible = EpochStart(1, 6, 78, True)
-    assert leader_among(EpochStart(1, 5, 77, False), epoch_starts=((eligible,),)) == 3
+    assert leader_among(EpochStart(1, 5, 77, False), eligible) == 3
 
 
 @pytest.mark.parametrize(("eligible_crc", "longer_crc"), [(77, -1), (-1, 77)])
@@ -166,7 +166,7 @@ def test_a_damaged_first_batch_of_an_epoch_does_not_cost_the_end_of_the_longer_l
 ) -> None:
     """The eligible log may have lost acknowledged records, and the damage can be repaired."""
     eligible = EpochStart(1, 5, eligible_crc, False)
-    assert leader_among(EpochStart(1, 5, longer_crc, False), epoch_starts=((eligible,),)) == 3
+    assert leader_among(EpochStart(1, 5, longer_crc, False), eligible) == 3
 
 
 @pytest.mark.parametrize(("offset", "leader"), [(8, 2), (9, 3)])
@@ -174,7 +174,33 @@ def test_an_eligible_log_of_release_0_6_0_is_compared_by_its_end(offset: int, le
     assert leader_among(EpochStart(2, offset, 78, False)) == leader
 
 
-def leader_among(longer: EpochStart, **eligible_fields) -> int:
+@pytest.mark.parametrize(("last_epoch", "leader"), [(0, 2), (1, 3)])
+def test_a_log_gives_way_only_to_replicas_that_were_in_sync_after_its_last_epoch(
+    last_epoch: int, leader: int
+) -> None:
+    """Broker 3 has left the ISR first. With a record of epoch 1, it has copied more since."""
+    story = Story()
+    for line in ("fence 3", "fence 1", "unfence 1", "isr 1 2", "crash 1", "crash 2"):
+        story.play(line)
+    for line in ("unfence 1", "unfence 2", "unfence 3"):
+        story.play(line)
+    story.report(1, last_epoch=0, end_offset=5)
+    story.report(
+        2,
+        last_epoch=0,
+        end_offset=9,
+        details=(LogDetails(0, False, (EpochStart(0, 0, 77, False),)),),
+    )
+    story.report(
+        3,
+        last_epoch=last_epoch,
+        end_offset=12,
+        details=(LogDetails(last_epoch, False, (EpochStart(0, 0, 78, False),)),),
+    )
+    assert story.partition.leader == leader
+
+
+def leader_among(longer: EpochStart, eligible: EpochStart | None = None) -> int:
     """Return the leader if the eligible broker 2 has 9 records, and broker 3 has 12."""
     story = Story()
     for line in ("fence 3", "fence 2", "crash 1"):
@@ -182,6 +208,8 @@ def leader_among(longer: EpochStart, **eligible_fields) -> int:
     story.register(2, has_crashed=True)
     for line in ("unfence 1", "unfence 2", "unfence 3", "log 1 0 5"):
         story.play(line)
-    story.report(2, last_epoch=1, end_offset=9, **eligible_fields)
-    story.report(3, last_epoch=longer.epoch, end_offset=12, epoch_starts=((longer,),))
+    details = (LogDetails(1, epoch_starts=(eligible,)),) if eligible else ()
+    story.report(2, last_epoch=1, end_offset=9, details=details)
+    details = (LogDetails(longer.epoch, epoch_starts=(longer,)),)
+    story.report(3, last_epoch=longer.epoch, end_offset=12, details=details)
     return story.partition.leader

@@ -6,13 +6,14 @@ import pytest
 
 from minikafka.broker.log.files import StorageError
 from minikafka.broker.node.leaderless import (
-    MAX_EPOCH_STARTS,
-    LeaderlessPartitions,
+    MAX_EPOCHS,
+    MAX_LOGS,
+    _details_of,
     _end_with_future_epoch,
 )
 from minikafka.broker.replica.epochs import LeaderEpochs
 from minikafka.protocol import control_frame
-from minikafka.protocol.control import EpochStart, LogEnd, ReportLogEnds
+from minikafka.protocol.control import EpochEnd, EpochStart, LogDetails, LogEnd, ReportLogEnds
 
 
 @pytest.mark.parametrize(
@@ -34,7 +35,7 @@ def test_a_future_epoch_counts_only_if_a_checkpoint_confirms_it(high_watermark, 
 
 
 def readable(offset):
-    return SimpleNamespace(crc=100 + offset)
+    return SimpleNamespace(base_offset=offset, crc=100 + offset, is_changed_by_compaction=False)
 
 
 def damaged(offset):
@@ -45,15 +46,32 @@ def without_descriptors(offset):
     raise StorageError("cannot open the segment: Too many open files")
 
 
-def epoch_starts(entries, *, start_offset=0, high_watermark=0, header_at=readable):
+def details(entries, *, start_offset=0, high_watermark=0, header_at=readable):
     """Return the report for a log that ends at offset 20."""
     replica = SimpleNamespace(
         epochs=LeaderEpochs(entries),
-        log=SimpleNamespace(log_start_offset=start_offset, header_at=header_at),
-        elections=SimpleNamespace(loaded_high_watermark=high_watermark),
+        log=SimpleNamespace(log_start_offset=start_offset, log_end_offset=20, header_at=header_at),
+        elections=SimpleNamespace(loaded_high_watermark=high_watermark, unverified_batch=None),
     )
-    broker = SimpleNamespace(_replica_of=lambda end: replica)
-    return LeaderlessPartitions._epoch_starts(broker, LogEnd(bytes(16), 0, 30, entries[-1][0], 20))
+    return _details_of(replica, entries[-1][0], 20)
+
+
+def epoch_starts(entries, **options):
+    return details(entries, **options).epoch_starts
+
+
+def test_the_last_batches_of_the_epochs_after_the_saved_high_watermark_are_reported():
+    ends = details([(0, 0), (1, 7), (2, 9), (3, 20)], high_watermark=7).epoch_ends
+    assert ends == (EpochEnd(1, 8, 108), EpochEnd(2, 19, 119))
+
+
+def test_an_epoch_next_to_a_gap_of_compaction_is_reported_without_what_the_gap_hides():
+    def header_at(offset):
+        return readable(9 if offset in (7, 8) else offset)
+
+    report = details([(0, 0), (1, 7), (2, 9)], high_watermark=7, header_at=header_at)
+    assert report.epoch_starts == (EpochStart(1, 7, -1, False), EpochStart(2, 9, 109, True))
+    assert report.epoch_ends[0].crc == -1
 
 
 def test_the_epochs_with_records_from_the_saved_high_watermark_on_are_reported():
@@ -73,18 +91,18 @@ def test_an_epoch_is_reported_without_a_crc_if_its_first_batch_cannot_be_read(he
 
 def test_only_the_latest_epochs_are_reported():
     starts = epoch_starts([(each, each) for each in range(20)])
-    assert [each.epoch for each in starts] == list(range(20 - MAX_EPOCH_STARTS, 20))
+    assert [each.epoch for each in starts] == list(range(20 - MAX_EPOCHS, 20))
 
 
 def test_the_largest_report_fits_into_a_frame():
-    large, count = 2**63 - 1, control_frame.MAX_ELEMENTS
+    large, count = 2**63 - 1, MAX_LOGS
+    starts = (EpochStart(large, large, large, False),) * MAX_EPOCHS
+    ends = (EpochEnd(large, large, large),) * MAX_EPOCHS
     report = ReportLogEnds(
         1,
         large,
         (LogEnd(bytes(16), large, large, large, large),) * count,
-        confirmed_epochs=(large,) * count,
-        are_empty=(False,) * count,
-        epoch_starts=((EpochStart(large, large, large, False),) * MAX_EPOCH_STARTS,) * count,
+        details=(LogDetails(large, False, starts, ends),) * count,
     )
     payload = control_frame.encode(report, "cluster")[control_frame.SIZE.size :]
     assert len(payload) <= control_frame.MAX_NODE_REQUEST_BYTES
