@@ -29,12 +29,15 @@ TOO_SLOW = (
     "no heartbeats with the controller for too long",
     r"^searched \S+ of \S+ jobs",
     "KafkaTimeout",
+    r"did not answer \w+ within",  # The other requests on that connection fail too.
+    "the disk hangs",
     # A broker has not served a client for seconds.
     "retrying(:|$)",
     "is back after|can be reached again",
     "starts no job until it can",
     # The session or the locks of a worker have expired meanwhile.
     "the group continued without this worker",
+    "is no longer a member of group",
     "may be (handled|delivered) again",
 )
 """Messages that are true on an overloaded machine, and that this test therefore has to allow.
