@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 
+from ...protocol.primitives import NO_EPOCH
 from ...protocol.topic_partition import TopicPartition
 from ..feed import Feed, Reader
 from ..network.requests import EARLIEST
@@ -141,6 +142,11 @@ class PartitionFeed(Feed):
     def start_of(self, partition: TopicPartition) -> OffsetAndMetadata | None:
         """Return the commit at which reading has started; None after a seek."""
         return self._subscription.state(partition).start
+
+    def is_unchecked(self, partition: TopicPartition) -> bool:
+        """Return whether the position still awaits its first check for truncation (KIP-320)."""
+        state = self._subscription.state(partition)
+        return state.position_epoch != NO_EPOCH and state.checked_epoch is None
 
     def topic_id(self, topic: str) -> bytes:
         """Return the id of a topic that the consumer reads; 16 zero bytes if it is unknown."""

@@ -292,7 +292,10 @@ async def test_the_size_of_a_job_includes_its_headers_and_its_batch(shared_broke
     assert refusal.value.code is ErrorCode.MESSAGE_TOO_LARGE
 
 
-async def test_a_committed_offset_skips_no_job_after_the_broker_has_lost_moved_records(broker):
+async def test_a_committed_offset_skips_no_job_after_the_broker_has_lost_moved_records(
+    broker, monkeypatch
+):
+    monkeypatch.setattr("minikafka.client.work.forwarder.DELETE_EVERY_S", 0.02)
     broker.create_topic("t", configs={"retention.ms": "-1"})
     seen: list[ConsumerRecord] = []
 
@@ -311,6 +314,8 @@ async def test_a_committed_offset_skips_no_job_after_the_broker_has_lost_moved_r
     for name in ("last-run", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"):
         (broker.data_dir / name).unlink()
     await asyncio.to_thread(broker.start)
+    # The forwarder gets several turns before its consumer finds out that the commit is too high.
+    broker.faults.error("OffsetForLeaderEpoch", "NOT_LEADER_OR_FOLLOWER", count=5)
     await send_and_forward(b"at the same offset")
     assert values(broker.records("t")) == [b"at the same offset", b"moved, but not deleted"]
 
