@@ -22,6 +22,7 @@ import pytest
 from ..__main__ import PACKAGE, ROOT
 from . import switch
 from .changes import changes_in, with_switches
+from .new_lines import Line, diff_since, new_lines
 from .search import Search
 
 CODE = (
@@ -61,10 +62,11 @@ ISOLATED = (
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 
 
-def prepare(seed: int) -> Path:
+def prepare(seed: int, since: str | None) -> Path:
     """Return a folder with a copy of the checkout, in which each drawn change has a switch."""
     sources = {path.relative_to(ROOT): path.read_text() for path in _matches(CODE)}
-    digest = hashlib.sha256("".join(sources.values()).encode()).hexdigest()
+    diff = diff_since(since, ROOT) if since else ""
+    digest = hashlib.sha256("".join([*sources.values(), diff]).encode()).hexdigest()
     folder = ROOT / "build" / "mutants" / f"{seed}-{digest[:8]}"
     copy = folder / PACKAGE
     shutil.rmtree(copy, ignore_errors=True)
@@ -72,7 +74,10 @@ def prepare(seed: int) -> Path:
     shutil.copy(switch.__file__, copy / "_switch.py")
     modules = {path: ast.parse(source) for path, source in sources.items()}
     possible = [(path, each) for path, module in modules.items() for each in changes_in(module)]
-    drawn = Random(seed).sample(possible, switch.MAX_CHANGES)
+    if since:
+        new = new_lines(diff)
+        possible = [(path, each) for path, each in possible if Line(path, each.node.lineno) in new]
+    drawn = Random(seed).sample(possible, min(len(possible), switch.MAX_CHANGES))
     (folder / "names").write_text("".join(f"{path}:{change}\n" for path, change in drawn))
     for path, module in modules.items():
         if own := {n: change for n, (place, change) in enumerate(drawn) if place == path}:
@@ -87,7 +92,8 @@ def search(options: argparse.Namespace) -> int:
         fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
     sys.stdout.reconfigure(line_buffering=True)
     names = (options.folder / "names").read_text().splitlines()
-    plugin = Search(options.folder, names, options.numbers, options.seconds, options.jobs)
+    numbers = [each for each in options.numbers if each < len(names)]
+    plugin = Search(options.folder, names, numbers, options.seconds, options.jobs)
     arguments = ["-qs", "--assert=plain", "--tb=line", *map(str, _matches(TESTS))]
     return pytest.main(arguments, [plugin])
 
@@ -97,6 +103,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("numbers", type=int, nargs="*", help="try only these mutants")
     parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--since", metavar="COMMIT", help="change only lines that are newer")
     parser.add_argument("--first", type=int, default=0, help="the number of the first mutant")
     parser.add_argument("--count", type=int, default=100, help="how many mutants to try")
     parser.add_argument("--seconds", type=float, default=12, help="the CPU time for each mutant")
@@ -110,7 +117,7 @@ def main() -> int:
         return search(options)
     if not shutil.which("unshare"):
         parser.error("this needs Linux and its program unshare, to isolate the mutants")
-    folder = prepare(options.seed)
+    folder = prepare(options.seed, options.since)
     command = [*ISOLATED, sys.executable, "-m", __package__, *sys.argv[1:], "--folder", folder]
     variables = os.environ | {"PYTHONPATH": str(folder), "HYPOTHESIS_SHRINK": "0"}
     return subprocess.call(command, cwd=folder / PACKAGE, env=variables)
