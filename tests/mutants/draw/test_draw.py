@@ -1,12 +1,14 @@
 """A drawn change has an effect only when it is on, and a slow machine finds no mutant."""
 
 import ast
+from pathlib import Path
 
 import pytest
 
 from . import switch
 from .__main__ import CODE, ROOT, TESTS
 from .changes import changes_in, with_switches
+from .new_lines import Line, new_lines
 from .search import counts
 from .trials import FAILED, HUNG, PASSED, Result
 
@@ -16,6 +18,23 @@ def parts(count):
     if count < 3 and count:
         found.append(max(count - 1, -count))
     return found
+"""
+DIFF = """diff --git old.py new.py
+--- old.py
++++ new.py
+@@ -3,2 +3,3 @@ def parts(count):
+-    if count < 3:
+-        found.append(count)
++    if size < 3:  # Only a name and this comment are new.
++        return size + 1
++    found.append(count)
+@@ -9,0 +11 @@ def parts(count):
++    found.sort()
+diff --git gone.py gone.py
+--- gone.py
++++ /dev/null
+@@ -1 +0,0 @@
+-found.sort()
 """
 
 
@@ -47,6 +66,10 @@ def test_each_change_differs_from_the_code_and_only_where_it_says_so(monkeypatch
 )
 def test_a_failure_counts_only_if_its_control_passes_in_time(outcome, control, control_s, is_found):
     assert counts(Result("t", outcome, 30), Result("t", control, control_s)) is is_found
+
+
+def test_a_line_is_not_new_if_it_has_moved_or_has_only_other_names():
+    assert new_lines(DIFF) == {Line(Path("new.py"), 4)}
 
 
 def test_the_listed_code_and_tests_exist():
