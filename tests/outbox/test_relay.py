@@ -175,6 +175,18 @@ def test_the_kit_runs_the_jobs_that_an_outage_has_left(app, shared_broker):
     assert (sorted(calls), app.rows()) == ([1, 2], [])
 
 
+@pytest.mark.long_except("django-sqlite")
+def test_after_the_kit_has_ended_an_outage_a_commit_sends_at_once(app, shared_broker, monkeypatch):
+    monkeypatch.setattr(relay, "REST_S", 3600)
+    with Queues(shared_broker) as queues:
+        with in_outage(), app.transaction():
+            app.enqueue(1)
+        assert queues.run(app.queue).done == 1
+        with app.transaction():
+            app.enqueue(2)
+        assert not any(app.queue.relay.left_in_test.values())
+
+
 @both_stores
 def test_a_sweep_outlasts_the_enqueue_timeout_and_its_hold(app, sent, shared_broker, monkeypatch):
     def sweep():

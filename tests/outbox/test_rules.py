@@ -2,6 +2,7 @@
 
 import contextlib
 import logging
+import sys
 import threading
 from unittest import mock
 
@@ -9,7 +10,7 @@ import pytest
 
 from minikafka import ErrorCode, KafkaError
 from minikafka.tasks.cluster import QueueCluster
-from minikafka.tasks.outbox import held_back, lease, relay, reports, sweeper
+from minikafka.tasks.outbox import courier, held_back, lease, relay, reports, sweeper
 from minikafka.tasks.outbox.database import Database
 from minikafka.tasks.outbox.event_relay import EventRelay
 from minikafka.tasks.outbox.held_back import KEY_BITS, RETRY_S, HeldBack, Lanes
@@ -161,3 +162,19 @@ def test_the_error_of_a_lookup_reaches_the_caller_in_its_thread():
     with pytest.raises(ZeroDivisionError):
         Database.call_as_relay(database, lambda: 1 / 0)
     database.close.assert_called_once()
+
+
+@pytest.mark.parametrize(
+    ("has_threads", "worker_id", "is_started"),
+    [(True, 1, True), (True, 0, False), (False, 1, False)],
+    ids=["worker", "master", "without threads"],
+)
+def test_under_uwsgi_only_a_worker_with_threads_starts_a_courier(
+    monkeypatch, has_threads, worker_id, is_started
+):
+    uwsgi = mock.Mock(has_threads=has_threads, worker_id=lambda: worker_id)
+    monkeypatch.setitem(sys.modules, "uwsgi", uwsgi)
+    for name in "threading", "atexit", "at_end_of_child", "background_loop":
+        monkeypatch.setattr(courier, name, mock.Mock())
+    courier.Courier(mock.Mock()).start()
+    assert courier.threading.Thread.called is is_started

@@ -2,9 +2,11 @@
 
 import asyncio
 from itertools import pairwise
+from unittest import mock
 
 import pytest
 
+from minikafka.client.work.shares import backlog
 from minikafka.protocol.api import ApiKey
 from minikafka.tasks.worker.channel_watch import LOOK_EVERY_S
 
@@ -67,5 +69,46 @@ def test_the_wait_for_a_missing_channel_does_not_count_as_reading_it():
             known_s.add(worker._worker._policy.known_s)
             await asyncio.sleep(0.1)
         assert min(b - a for a, b in pairwise(sorted(known_s))) > 0.9 * LOOK_EVERY_S
+
+    assert QueueWorld(Setup()).play(story) == []
+
+
+def test_an_idle_worker_neither_looks_for_stalls_nor_remembers_its_finished_jobs():
+    async def story(world: QueueWorld) -> None:
+        worker = WorkerProgram(world)
+        await SenderProgram(world).send(world.job())
+        await asyncio.sleep(IDLE_S)
+        with mock.patch.object(backlog, "fetch_progress", wraps=backlog.fetch_progress) as looks:
+            await asyncio.sleep(2 * backlog.CHECK_EVERY_S)
+        assert not looks.called
+        assert not any(worker._worker._source._backlog._taken.values())
+
+    assert QueueWorld(Setup()).play(story) == []
+
+
+def test_a_forwarder_does_not_check_its_topic_at_each_turn_while_nothing_is_due():
+    async def story(world: QueueWorld) -> None:
+        worker, requests = WorkerProgram(world), []
+        await SenderProgram(world).send(job := world.job(delay_s=0.3))
+        await world.until(lambda: job.successes)
+        await asyncio.sleep(1)
+        worker.on_request = requests.append
+        await asyncio.sleep(2)
+        assert requests.count(ApiKey.METADATA) <= 5, requests
+
+    assert QueueWorld(Setup(delete_every_s=10)).play(story) == []
+
+
+def test_a_worker_that_deletes_finished_jobs_looks_for_its_coordinator_only_once():
+    async def story(world: QueueWorld) -> None:
+        worker, sender, requests = WorkerProgram(world), SenderProgram(world), []
+        await sender.send(world.job())
+        await asyncio.sleep(IDLE_S)
+        worker.on_request = requests.append
+        for _ in range(3):
+            await sender.send(world.job())
+            await asyncio.sleep(world.setup.delete_every_s)
+        assert ApiKey.DELETE_RECORDS in requests
+        assert ApiKey.FIND_COORDINATOR not in requests
 
     assert QueueWorld(Setup()).play(story) == []

@@ -194,7 +194,11 @@ def test_a_busy_worker_of_a_cluster_begins_no_long_fetch():
         await SenderProgram(world).send(world.job(duration_s=2))
         await world.until(lambda: worker.running)
         await asyncio.sleep(1)  # Each broker has answered a fetch by then.
-        assert not worker._worker._source.feed.accepts_while_waiting
+        source = worker._worker._source
+        assert not source.feed.accepts_while_waiting
+        for _ in range(10):
+            assert source._awaited_count == 0
+            await asyncio.sleep(AT_ONCE_S)
 
     assert QueueWorld(Setup(nodes=3, partitions=3)).play(story) == []
 

@@ -4,16 +4,18 @@ import asyncio
 import contextlib
 import threading
 from datetime import timedelta
+from unittest import mock
 
 import pytest
 
-from minikafka import ShareConsumer, sync
+from minikafka import AdminClient, ShareConsumer, sync
 from minikafka.client.work.runners import Tasks
 from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job
 from minikafka.tasks.formats.hook_log import TopicEnds, parse_checkpoint
 from minikafka.tasks.hooks import hook_jobs
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
 from minikafka.tasks.worker import hook_sender, tries
+from minikafka.testing.queue_run import RunResult
 
 from ..waiting import DEADLINE_S
 
@@ -52,7 +54,7 @@ def test_a_failing_hook_is_retried_and_calls_no_hook(name, queues):
         raise OSError if len(calls) < 3 else Reject
 
     job = queue.task(end).enqueue("fail", text='"' * (MAX_ENVELOPE_BYTES // 2 - 200))
-    assert queues.run(queue) == (0, 2, 2)
+    assert queues.run(queue) == RunResult(done=0, retried=2, failed=2)
     assert calls == [(job.id, calls[0][1])] * 3
 
 
@@ -60,7 +62,7 @@ def test_a_record_that_is_no_job_calls_no_hook(queue, queues, shared_broker):
     queue.on_dead(lambda job, error: pytest.fail("the hook was called"))
     queue.enqueue_many([Job.create("*.on_dead", metadata={"minikafka-dead": 7})])
     shared_broker.produce(queue.names.topic, b"{")
-    assert queues.run(queue) == (0, 0, 2)
+    assert queues.run(queue) == RunResult(done=0, retried=0, failed=2)
 
 
 async def reject_one(queue: Queue) -> None:
@@ -81,8 +83,8 @@ async def test_a_letter_of_the_broker_calls_the_hook_and_old_letters_do_not(
     task = without.task(max_attempts=1)(end)
     for _ in "before the hook was added", "while it was removed for long":
         await task.aenqueue("old")
-        assert await queues.arun(without) == (0, 0, 1)
-        assert await queues.arun(with_hook) == (0, 0, 0)
+        assert await queues.arun(without) == RunResult(done=0, retried=0, failed=1)
+        assert await queues.arun(with_hook) == RunResult(done=0, retried=0, failed=0)
     await task.aenqueue("new")
     async with asyncio.timeout(DEADLINE_S):
         await reject_one(without)
@@ -136,7 +138,7 @@ async def test_a_hook_runs_although_an_old_worker_has_given_its_job_up(name, que
     with monkeypatch.context() as like_0_5:
         like_0_5.setattr(tries, "UNKNOWN", old.limits)
         like_0_5.setattr(hook_sender.HookSender, "_declare", lambda _: asyncio.sleep(0))
-        assert await queues.arun(old) == (0, 0, 1)
+        assert await queues.arun(old) == RunResult(done=0, retried=0, failed=1)
     assert [len(hook_jobs(each, new.hooks)) for each in queues.dead_letters(old)] == [1, 1]
     async with asyncio.timeout(DEADLINE_S), QueueWorker(new) as worker:
         await worker.run(until=lambda statistics: statistics.done)
@@ -171,6 +173,22 @@ def test_a_letter_in_a_topic_that_was_created_again_calls_its_hook(name, queues,
     task.enqueue("new")
     queues.run(without), queues.run(with_hook)
     assert calls == [["new"]]
+
+
+async def test_a_mark_in_a_hook_log_that_was_created_again_prevents_a_second_call(name, queues):
+    with_hook, without = Queue(name), Queue(name)
+    with_hook.on_dead(lambda job, error: None)
+    async with AdminClient(**with_hook.cluster.options) as admin:
+        sender = hook_sender.HookSender(with_hook, admin, mock.Mock())
+        async with contextlib.AsyncExitStack() as stack:
+            stack.push_async_callback(sender._writer.close)
+            sender._known = (await sender._present())._replace(first_mark=5)  # In the deleted log.
+            await without.task(end).aenqueue("reject")
+            await queues.arun(without)
+            [letter] = queues.dead_letters(without)
+            await sender._send(hook_jobs(letter, with_hook.hooks))
+            await sender._catch_up(0)
+    assert await queues.arun(with_hook) == RunResult(done=1, retried=0, failed=0)
 
 
 def test_a_wrong_or_second_hook_is_refused():

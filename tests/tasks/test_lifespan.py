@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import time
+from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
@@ -10,7 +11,7 @@ import pytest
 from minikafka import Threads
 from minikafka.tasks import Queue, QueueWorker
 
-from ..waiting import block_until
+from ..waiting import DEADLINE_S, block_until
 
 
 @pytest.fixture
@@ -84,3 +85,14 @@ def test_in_the_kit_only_an_advance_makes_a_job_due(queue, queues, shared_broker
     assert queues.run(queue) == (0, 0, 0)
     shared_broker.clock.advance(seconds=1)
     assert queues.run(queue) == (0, 0, 1)
+
+
+async def test_a_worker_that_starts_again_reads_the_instructions_and_runs_jobs(queue):
+    calls = []
+    task, worker = queue.task(calls.append, name="note"), QueueWorker(queue)
+    await task.using(run_after=timedelta(days=1)).aenqueue("creates the topic of instructions")
+    for number in range(2):
+        await task.aenqueue(number)
+        async with asyncio.timeout(DEADLINE_S), worker:
+            await worker.run(until=lambda _, number=number: number in calls)
+    assert calls == [0, 1]

@@ -34,11 +34,16 @@ def flipped(intact: bytes) -> bytes:
     return intact[:-1] + b"\1"
 
 
-def log_of(own: list[bytes], *sources, table="11111", compacted_offset=0) -> DamagedLog:
-    """Return an unloaded log with these bytes; `table` has the epoch of each offset."""
+def log_of(own: list[bytes], *sources, table="11111", compacted_offset=0, later=()) -> DamagedLog:
+    """Return an unloaded log with these bytes; `table` has the epoch of each offset.
+
+    `later` has the batches of a second segment.
+    """
     files = SimulatedFiles(SimulatedDisk(), is_instant=True)
     files.make_directory(DIRECTORY)
     files.write_atomically(PATH, b"".join(own))
+    if later:
+        files.write_atomically(f"{DIRECTORY}/{len(own):020d}.log", b"".join(later))
     confirmed = Confirmed(len(table), gaps=Gaps(compacted_offset, 0))
     unloaded = UnloadedLog(files, DIRECTORY, confirmed, 0)
     unloaded.saved_epoch_at = lambda offset: int(table[offset])
@@ -183,6 +188,20 @@ async def test_an_attempt_that_ends_at_any_flush_leaves_all_new_segments_or_none
         files = SimulatedFiles(disk, is_instant=True)
         ends.add(Log.open(files, DIRECTORY, LogOptions(), gaps=NO_GAPS).log_end_offset)
     assert ends == {2, 5}
+
+
+async def test_a_damaged_segment_that_expires_before_its_turn_needs_no_repair(monkeypatch):
+    async def fill_and_expire(*arguments) -> None:
+        await fill(*arguments)
+        assert holes(damaged) == [(3, 4)]
+        while len(damaged.log.segments) > 1:
+            damaged.log.delete_oldest()
+
+    later, fill = [FIVE[2], flipped(FIVE[3]), FIVE[4]], mending._fill
+    damaged = log_of([flipped(FIVE[0]), FIVE[1]], source(FIVE), later=later)
+    monkeypatch.setattr(mending, "_fill", fill_and_expire)
+    assert await mend(damaged) is None
+    assert damaged.log.log_start_offset == 5
 
 
 async def test_a_repair_waits_for_a_compaction_and_for_room_but_not_for_a_failed_disk():

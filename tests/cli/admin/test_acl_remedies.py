@@ -205,7 +205,7 @@ def test_enqueue_and_a_worker_work_after_their_remedies(login, follow, request):
     follow(lambda: refusal_of(lambda: run_worker(QueueWorker(mail))))
 
 
-@pytest.mark.parametrize("kind", [long("consumer"), long("share"), long("exactly once")])
+@pytest.mark.parametrize("kind", [long("consumer"), long("share"), "exactly once"])
 def test_a_worker_for_a_topic_works_after_its_remedies(login, follow, kind):
     def handler(_) -> ProducerRecord | None:
         return ProducerRecord("invoices", b"1") if kind == "exactly once" else None
@@ -218,6 +218,18 @@ def test_a_worker_for_a_topic_works_after_its_remedies(login, follow, kind):
         return run_worker(Worker(consumer, handler, exactly_once=kind == "exactly once"))
 
     follow(lambda: refusal_of(work))
+
+
+async def test_a_denial_that_stops_a_worker_has_the_remedy_of_the_worker(secured, login):
+    def deny(_) -> bool:
+        raise KafkaError.of(ErrorCode.GROUP_AUTHORIZATION_FAILED)
+
+    consumer = ShareConsumer("mails", group_id="mailer", **secured.client_options)
+    async with Worker(consumer, lambda _: None) as worker:
+        with pytest.raises(KafkaError) as caught:
+            await worker.run(until=deny)
+    [command] = COMMAND.findall(str(caught.value))
+    assert "mailer" in command
 
 
 def test_an_outbox_sends_its_events_after_its_remedies(secured, login, follow, tmp_path, caplog):

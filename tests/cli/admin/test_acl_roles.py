@@ -13,7 +13,7 @@ import sqlalchemy as sa
 
 from minikafka import ConfigResource, Consumer, KafkaError, NewTopic, ShareConsumer, Worker, sync
 from minikafka.client.administration.side_topics import KEEP_ALL
-from minikafka.client.delay.steps import CHANNEL
+from minikafka.client.delay.steps import CHANNEL, delay_topic_of
 from minikafka.tasks import Queue, QueueWorker, Reject, current_attempt
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.sqlalchemy import Outbox
@@ -345,6 +345,29 @@ def test_a_copy_into_a_queue_needs_two_roles_and_an_operator_deletes_it(
     allow("--operator", "--queue=*")
     assert as_app("queue", "delete", "mail", "--yes")[0]["deleted"]
     assert topics() == ["mails"]
+
+
+@pytest.mark.parametrize("operation", ["create", "delete"])
+def test_a_copy_that_would_lack_a_permission_later_writes_nothing(
+    secured, grant, as_app, minikafka, broker, tmp_path, operation
+):
+    def contents() -> dict[str, list]:
+        with sync.AdminClient(**secured.client_options) as admin:
+            return {name: secured.records(name) for name in admin.list_topics()}
+
+    (plain := tmp_path / "plain.properties").write_text("security.protocol=PLAINTEXT\n")
+    broker.produce(topic := "minikafka-queue.mail", b"job")
+    copy = "topic", "copy", topic, "-b", broker.bootstrap_servers, f"--client-config={plain}"
+    copy += "--to", secured.bootstrap_servers, f"--to-client-config={tmp_path}/app.properties"
+    add_acl = "acl", "add", "--user=app"
+    assert minikafka(*add_acl, "--worker", "--operator", "--queue=mail").status == 0
+    if operation == "delete":
+        assert minikafka(*copy).status == 0
+    denied = topic if operation == "delete" else delay_topic_of(topic)
+    assert minikafka(*add_acl, "--deny", "--operation", operation, "--topic", denied).status == 0
+    before = contents()
+    assert minikafka(*copy).status == 1
+    assert contents() == before
 
 
 @pytest.mark.long

@@ -10,16 +10,30 @@ import uuid
 from collections import Counter
 from collections.abc import Iterator
 from datetime import timedelta
+from typing import NamedTuple
+from unittest import mock
 
 import pytest
 
-from minikafka import NewTopic, OffsetAndMetadata, ShareConsumer, TopicPartition, sync
+from minikafka import (
+    ConfigResource,
+    ErrorCode,
+    NewTopic,
+    OffsetAndMetadata,
+    ShareConsumer,
+    TopicPartition,
+    sync,
+)
+from minikafka.client.administration.side_topics import KEEP_ALL, look_up
 from minikafka.client.blocking.background_loop import background_loop
 from minikafka.client.delay.steps import PARKED
 from minikafka.client.work.runners import Tasks
 from minikafka.tasks import Job, Queue, QueueWorker, Reject, Retry, current_attempt
+from minikafka.tasks.admin import copying, stored
+from minikafka.tasks.admin.copying import CopyResult, QueueDestination
 from minikafka.tasks.admin.state import QueueState
 from minikafka.tasks.admin.stored import StoredQueue
+from minikafka.tasks.formats.hook_log import CHECKPOINT_KEY, Checkpoint, TopicEnds
 from minikafka.tasks.formats.names import owned_by
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.worker import hook_sender
@@ -55,6 +69,11 @@ class Shop:
         options = {"partitions": 1, "keep_done": HOUR, "enqueue_timeout_s": DEADLINE_S} | options
         self.queue = Queue(name, bootstrap_servers=servers, **options)
         self.owned = owned_by(self.queue.names.topic)
+        self.client_options = {
+            "bootstrap_servers": servers,
+            "connector": PLAINTEXT,
+            "request_timeout_ms": DEADLINE_MS,
+        }
         self.calls: list[str] = []
         self.is_mended = False
         self.task = self.queue.task(self._order, name="order")
@@ -102,11 +121,10 @@ class Shop:
             return not state.waiting and len(state.schedules) >= len(self.queue.schedules)
 
         async def work() -> None:
-            options = {"connector": PLAINTEXT, "request_timeout_ms": DEADLINE_MS}
-            stored = StoredQueue(self.owned.jobs, bootstrap_servers=self.servers, **options)
-            async with asyncio.timeout(DEADLINE_S), stored, self.working():
+            admin = StoredQueue(self.owned.jobs, **self.client_options)
+            async with asyncio.timeout(DEADLINE_S), admin, self.working():
                 await until(lambda: Counter(self.calls) >= Counter(expected))
-                while not is_settled(await stored.describe_queue(self.owned.jobs, 0)):
+                while not is_settled(await admin.describe_queue(self.owned.jobs, 0)):
                     await asyncio.sleep(0.02)
 
         self.calls.clear()
@@ -267,6 +285,23 @@ def test_the_commits_of_an_earlier_delay_topic_leave_no_job_behind(old, new):
     assert [each[0] for each in new.jobs()] == ["delayed"]
 
 
+def test_a_delayed_job_that_was_moved_on_but_not_deleted_yet_is_not_copied(old, new, shared_broker):
+    old.task.using(run_after=HOUR).enqueue("moved")
+    [moved] = shared_broker.records(old.owned.delayed)
+    with sync.AdminClient(bootstrap_servers=old.servers) as admin:
+        admin.alter_group_offsets(moved.topic, {(moved.topic, moved.partition): moved.offset + 1})
+    assert old.copy_to(new).status == 0
+    assert new.jobs() == []
+
+
+def test_the_next_copy_replaces_the_instructions_at_the_destination(old, new):
+    job = old.task.enqueue("waiting")
+    assert old.copy_to(new).status == 0
+    new.queue.cancel(job.id)
+    assert old.copy_to(new).status == 0
+    assert [state for state, *_ in new.jobs()] == ["waiting"]
+
+
 def test_a_copy_beside_a_worker_warns_and_the_next_one_replaces_it(old, new):
     old.task.enqueue("early")
     assert old.copy_to(new).status == 0
@@ -275,7 +310,7 @@ def test_a_copy_beside_a_worker_warns_and_the_next_one_replaces_it(old, new):
         status, _, err = old.copy_to(new)
     assert (status, err[:8]) == (0, "warning:")
     old.task.enqueue("late")
-    assert old.copy_to(new)[::2] == (0, "")
+    assert old.copy_to(new) == Outcome(status=0, out=mock.ANY, err="")
     assert new.work("late") == Counter(["late"])
 
 
@@ -317,6 +352,86 @@ def test_a_hook_that_only_the_destination_has_had_is_not_called_for_copied_lette
     assert new.work("hook of crashed") == Counter(["hook of crashed"])
 
 
+class Progress(NamedTuple):
+    done: int
+    total: int
+
+
+class Copied(NamedTuple):
+    result: CopyResult
+    destination: QueueDestination
+    progress: list[Progress]
+
+
+def copy_in_process(old: Shop, new: Shop) -> Copied:
+    async def copy() -> Copied:
+        source, progress = StoredQueue(old.owned.jobs, **old.client_options), []
+        async with source, QueueDestination(source, **new.client_options) as destination:
+            await destination.check()
+            result = await destination.copy(lambda *now: progress.append(Progress(*now)))
+        return Copied(result, destination, progress)
+
+    return asyncio.run(copy())
+
+
+@pytest.fixture
+def with_letters(new_shop, shared_broker) -> Shop:
+    """A queue with three dead letters: the first is deleted, and the job of the last was resent."""
+    shop = new_shop(shared_broker.bootstrap_servers, keep_done=None)
+    shop.queue.on_dead_hooks.clear()
+    shop.task.enqueue("reject"), shop.task.enqueue("reject")
+    shop.work("reject", "reject")
+    job = shop.task.enqueue("reject, resent")
+    shop.work("reject, resent")
+    with sync.AdminClient(bootstrap_servers=shop.servers) as admin:
+        admin.delete_records({(shop.owned.letters, 0): 1})
+    shop.command("queue", "retry", shop.name, job.id)
+    return shop
+
+
+def test_a_copy_counts_its_progress_and_translates_what_it_knows_of_dead_letters(
+    with_letters, new, shared_broker
+):
+    old = with_letters
+    with sync.AdminClient(bootstrap_servers=old.servers) as admin:
+        [letters] = admin.describe_topics([old.owned.letters])
+    checkpoint = Checkpoint(frozenset({"*.on_dead"}), 0, TopicEnds(letters.id.hex(), {0: 2}))
+    shared_broker.create_topic(old.owned.hooks, 1)
+    shared_broker.produce(old.owned.hooks, checkpoint.encoded(), CHECKPOINT_KEY)
+    result, destination, progress = copy_in_process(old, new)
+    assert result.source == result.destination == Counter(waiting=1, dead=1, resent=1)
+    assert progress[-1] == Progress(done=3, total=3)
+    letters_id = destination.topics[new.owned.letters].id.hex()
+    assert destination.checkpoint.ends == TopicEnds(letters_id, {0: 1})
+
+
+def test_a_copy_waits_for_brokers_that_learn_of_a_new_topic_late(with_letters, new, monkeypatch):
+    with sync.AdminClient(bootstrap_servers=with_letters.servers) as admin:
+        known_ids = {each.id for each in admin.describe_topics(sorted(with_letters.topics()))}
+
+    async def look_up_late(*arguments) -> dict:
+        found = await look_up(*arguments)
+        for topic in found.values():
+            if not topic.error_code and topic.topic_id not in known_ids:
+                known_ids.add(topic.topic_id)
+                topic.error_code = int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        return found
+
+    for module in copying, stored:
+        monkeypatch.setattr(module, "look_up", look_up_late)
+    assert with_letters.copy_to(new).status == 0
+    assert new.jobs() == with_letters.jobs()
+
+
+def test_copied_jobs_do_not_expire_although_they_would_at_the_source(old, new, shared_broker):
+    shared_broker.create_topic(old.owned.jobs, 1, configs={"retention.ms": "86400000"})
+    shared_broker.produce(old.owned.jobs, old.task.job("waiting").envelope)
+    assert old.copy_to(new).status == 0
+    with sync.AdminClient(bootstrap_servers=new.servers) as admin:
+        [configs] = admin.describe_configs([ConfigResource.topic(new.owned.jobs)]).values()
+    assert {name: configs[name].value for name in KEEP_ALL} == KEEP_ALL
+
+
 def assert_refused(old: Shop, new: Shop, cause: str) -> None:
     def ends() -> dict:
         with sync.AdminClient(bootstrap_servers=new.servers) as admin:
@@ -326,11 +441,13 @@ def assert_refused(old: Shop, new: Shop, cause: str) -> None:
 
     before = ends()
     status, out, err = old.copy_to(new)
-    assert (status, out, err.count("\n"), cause in err) == (1, "", 1, True), err
+    assert (status, out) == (1, ""), err
+    [line] = err.splitlines()
+    assert cause in line
     assert ends() == before
 
 
-@pytest.mark.long_except("False-0")
+@pytest.mark.long_except("*-0")
 @pytest.mark.parametrize("delay_h", [0, 1])
 @pytest.mark.parametrize("was_copied", [False, True])
 def test_a_destination_with_jobs_of_its_own_is_refused(old, new, was_copied, delay_h):
@@ -384,6 +501,18 @@ def test_a_copy_counts_as_used_if_a_job_has_finished_behind_a_long_one(
 
     asyncio.run(interrupt_the_long_job())
     assert_refused(old, new, "queue delete")
+
+
+def test_a_destination_without_share_groups_is_refused(old, new, monkeypatch):
+    monkeypatch.setattr(QueueDestination, "has_share_groups", False)
+    old.task.enqueue("waiting")
+    assert_refused(old, new, "share.version")
+
+
+def test_a_queue_whose_pause_cannot_be_read_is_not_copied(old, new, monkeypatch):
+    monkeypatch.setattr(StoredQueue, "instructions_of", mock.AsyncMock(return_value=None))
+    old.task.enqueue("waiting")
+    assert_refused(old, new, old.name)
 
 
 def test_a_copy_is_not_replaced_from_another_source(old, new):

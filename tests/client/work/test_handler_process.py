@@ -306,3 +306,11 @@ def test_async_handlers_are_recognised_and_run_in_one_loop(handler, expected):
 def test_importing_the_worker_does_not_import_multiprocessing():
     code = "import sys; from minikafka import Worker; sys.exit('multiprocessing' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True, timeout=60)
+
+
+def test_an_abandoned_child_that_has_made_its_last_call_gets_no_successor(tmp_path):
+    with contextlib.closing(HandlerProcess(misbehave, None, max_calls=1)) as process:
+        process(record(b"1", os.fspath(tmp_path / "notes")))
+        process.abandon()
+        process.prepare_next()
+        assert process._child is None

@@ -93,6 +93,14 @@ def test_a_job_is_dead_until_any_of_its_letters_is_resent(resent, count):
     assert [(job.state, job.attempt) for job in search.result()[0]] == [("dead", 3)] * count
 
 
+def test_a_dead_job_has_the_place_of_its_letter_and_no_duration():
+    [letter] = copies_of("dlq", record(), Failure("OSError", 3))
+    search = Search(JobQuery(), 10)
+    search.add_letters([record(JOB.envelope, "dlq", 2, 7, letter.headers)], [MAIL], ())
+    [job], _ = search.result()
+    assert job == job._replace(topic="dlq", partition=2, offset=7, duration_ms=None)
+
+
 @pytest.mark.parametrize("count", [2, 3])
 def test_the_result_says_whether_the_limit_has_cut_it(count):
     search = Search(JobQuery(), 2)
