@@ -129,6 +129,7 @@ def test_a_sender_reports_a_silent_connection(app, network, sent, monkeypatch, c
             *(f"{kind}-{PSYCOPG}" for kind in ("session", "django")),
         ],
         f"django-{PSYCOPG}",
+        f"session-{PSYCOPG}-autocommit",
     )
 )
 def test_a_locked_row_leaves_no_connection_waiting(app, sent, monkeypatch):
@@ -144,6 +145,13 @@ def test_a_locked_row_leaves_no_connection_waiting(app, sent, monkeypatch):
         operator.exec_driver_sql("ROLLBACK")
         app.drain()
     assert (sent(), app.rows()) == ([1], [])
+
+
+@with_cases(f"django-{PSYCOPG}-pool")
+def test_a_relay_uses_the_pool_as_long_as_nothing_has_timed_out(app):
+    own = app.queue.relay
+    with own.database.with_time_limit(), closing(own):
+        assert own.database.run(lambda _: own.database._connection().pool) is not None
 
 
 def test_a_relay_stops_renewing_its_hold_if_the_background_loop_is_blocked(monkeypatch):

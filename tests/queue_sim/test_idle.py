@@ -112,3 +112,17 @@ def test_a_worker_that_deletes_finished_jobs_looks_for_its_coordinator_only_once
         assert ApiKey.FIND_COORDINATOR not in requests
 
     assert QueueWorld(Setup()).play(story) == []
+
+
+def test_a_worker_that_stops_deletes_the_jobs_that_it_has_finished_since_the_last_round():
+    async def story(world: QueueWorld) -> None:
+        worker = WorkerProgram(world)
+        await asyncio.sleep(IDLE_S)
+        await SenderProgram(world).send(job := world.job())
+        await world.until(lambda: job.successes)
+        assert world.stored(world.names.topic) == [job]
+        worker.stop()
+        await world.until(lambda: worker.process.is_dead)
+        assert world.stored(world.names.topic) == []
+
+    assert QueueWorld(Setup(delete_every_s=10)).play(story) == []

@@ -212,3 +212,15 @@ def test_a_worker_with_an_old_job_looks_for_stalled_partitions():
         assert looks.called
 
     assert QueueWorld(Setup()).play(story) == []
+
+
+def test_a_long_fetch_asks_for_no_more_jobs_than_can_start_at_once():
+    async def story(world: QueueWorld) -> None:
+        source, counts = (await busy_worker(world))._worker._source, set()
+        SenderProgram(world).send(*(world.job() for _ in range(20)))
+        for _ in range(500):
+            counts.add(source._awaited_count)
+            await asyncio.sleep(0.001)
+        assert max(counts) == world.setup.slots
+
+    assert QueueWorld(Setup()).play(story) == []

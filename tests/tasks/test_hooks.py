@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import threading
+from collections.abc import AsyncIterator
 from datetime import timedelta
 from unittest import mock
 
@@ -175,20 +176,35 @@ def test_a_letter_in_a_topic_that_was_created_again_calls_its_hook(name, queues,
     assert calls == [["new"]]
 
 
+@contextlib.asynccontextmanager
+async def sender_with_a_hook(queue: Queue) -> AsyncIterator[hook_sender.HookSender]:
+    """Yield a sender that does nothing in the background."""
+    queue.on_dead(lambda job, error: None)
+    async with AdminClient(**queue.cluster.options) as admin:
+        sender = hook_sender.HookSender(queue, admin, mock.Mock())
+        try:
+            yield sender
+        finally:
+            await sender._writer.close()
+
+
 async def test_a_mark_in_a_hook_log_that_was_created_again_prevents_a_second_call(name, queues):
     with_hook, without = Queue(name), Queue(name)
-    with_hook.on_dead(lambda job, error: None)
-    async with AdminClient(**with_hook.cluster.options) as admin:
-        sender = hook_sender.HookSender(with_hook, admin, mock.Mock())
-        async with contextlib.AsyncExitStack() as stack:
-            stack.push_async_callback(sender._writer.close)
-            sender._known = (await sender._present())._replace(first_mark=5)  # In the deleted log.
-            await without.task(end).aenqueue("reject")
-            await queues.arun(without)
-            [letter] = queues.dead_letters(without)
-            await sender._send(hook_jobs(letter, with_hook.hooks))
-            await sender._catch_up(0)
+    async with sender_with_a_hook(with_hook) as sender:
+        sender._known = (await sender._present())._replace(first_mark=5)  # In the deleted log.
+        await without.task(end).aenqueue("reject")
+        await queues.arun(without)
+        [letter] = queues.dead_letters(without)
+        await sender._send(hook_jobs(letter, with_hook.hooks))
+        await sender._catch_up(0)
     assert await queues.arun(with_hook) == RunResult(done=1, retried=0, failed=0)
+
+
+async def test_the_search_for_checkpoints_ends_at_the_newest_that_has_all_hooks(queue):
+    async with sender_with_a_hook(queue) as sender:
+        for _ in range(2):
+            await sender._catch_up(0)
+        assert await sender._stored() == [sender._known]
 
 
 def test_a_wrong_or_second_hook_is_refused():

@@ -99,7 +99,7 @@ async def test_a_hole_without_a_source_stays_visible_and_keeps_its_bytes(
     assert stored(damaged, ".cut") == own[4:] * is_filled
 
 
-async def test_a_replica_that_has_only_the_end_of_a_hole_gives_that():
+async def test_a_replica_that_has_only_the_end_of_a_hole_gives_that(caplog):
     other = log_of([FIVE[0], flipped(FIVE[1]), *FIVE[2:]])
 
     async def ask(offset: int, max_bytes: int) -> Batches:
@@ -107,8 +107,12 @@ async def test_a_replica_that_has_only_the_end_of_a_hole_gives_that():
 
     damaged = log_of([FIVE[0], bytes(2 * len(FIVE[1])), *FIVE[3:]], ask)
     damaged.unloaded = None
+    [hole] = damaged.log.holes
     await mend(damaged)
     assert holes(damaged) == [(1, 2)]
+    repaired = caplog.records[-1].args[0]
+    assert str(hole) in str(repaired)
+    assert repaired != hole, "the warning must not say that the whole hole is repaired"
 
 
 async def test_a_batch_that_begins_before_the_hole_would_repeat_a_record():

@@ -347,7 +347,7 @@ def test_a_copy_into_a_queue_needs_two_roles_and_an_operator_deletes_it(
     assert topics() == ["mails"]
 
 
-@pytest.mark.parametrize("operation", ["create", "delete"])
+@pytest.mark.parametrize("operation", ["create", "write", "delete"])
 def test_a_copy_that_would_lack_a_permission_later_writes_nothing(
     secured, grant, as_app, minikafka, broker, tmp_path, operation
 ):

@@ -163,14 +163,14 @@ async def test_a_delay_topic_that_the_broker_has_created_is_repaired(broker):
     assert {name: configs[name].value for name in KEEP_ALL} == KEEP_ALL
 
 
-async def test_a_forwarder_that_fails_after_a_move_does_not_repeat_it(broker):
+async def test_a_forwarder_that_fails_after_a_move_does_not_repeat_it(broker, caplog):
     async with producer_of(broker) as producer:
         await producer.send_later("t", b"job", delay_s=60)
     broker.clock.advance(minutes=1)
     consumer = Consumer("t", bootstrap_servers=broker.bootstrap_servers)
     async with working(Worker(consumer, print, clock=broker.clock)) as worker:
         with broker.faults.error("OffsetCommit", "GROUP_AUTHORIZATION_FAILED"):
-            await until(lambda: worker.statistics.side_failures > 1)
+            await until(lambda: worker.statistics.side_failures > 1 and "'t'" in caplog.text)
         await asyncio.to_thread(block_until, lambda: not broker.records(DELAYS))
     assert values(broker.records("t")) == [b"job"]
 

@@ -2,6 +2,7 @@
 
 from datetime import timedelta
 from random import Random
+from unittest import mock
 
 import pytest
 
@@ -153,7 +154,8 @@ async def test_a_compaction_and_a_purge_keep_pause_and_cancellations(mail, admin
     await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
     await admin.purge(await admin.plan_purge(state, ["delayed"]))
     state = await mail.state()
-    assert (state.is_paused, state.oldest_jobs) == (True, ())
+    assert state.is_paused
+    assert state.oldest_jobs == ()
     assert await mail.jobs() == {"ann": "cancelled"}
 
 
@@ -177,8 +179,10 @@ async def test_a_worker_that_may_not_see_the_dead_letters_still_rewrites(mail, a
 async def test_a_pause_that_is_the_only_instruction_outlasts_a_rewrite(mail, admin):
     await mail.task.aenqueue("ann")
     await operating.pause(admin, await mail.state(), now_ms(), None)
-    await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+    with mock.patch.object(channel_rewrite, "Scan", wraps=channel_rewrite.Scan) as scan:
+        await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
     assert (await mail.state()).is_paused
+    assert not scan.called, "only cancellations are a reason to read all jobs"
 
 
 async def test_a_worker_without_the_mark_counts_as_old(mail):

@@ -105,6 +105,20 @@ async def test_a_retriable_error_leaves_the_commit_for_later(ledger, error):
     assert group.committed == [{P0: 6, P1: 6}]
 
 
+@pytest.mark.parametrize("is_lost", [False, True])
+async def test_a_failed_commit_is_logged_unless_the_clients_report_an_outage(
+    ledger, is_lost, caplog, monkeypatch
+):
+    monkeypatch.setattr(
+        "minikafka.client.work.partitions.commits.is_cluster_lost", lambda _: is_lost
+    )
+    group = Group()
+    commits, _ = commits_of(group, ledger)
+    group.refusals.append(KafkaTimeout("later"))
+    await commits.finish([P0])
+    assert [each.levelname for each in caplog.records] == ([] if is_lost else ["WARNING"])
+
+
 async def test_other_errors_are_reported(ledger):
     group = Group()
     commits, refused = commits_of(group, ledger)
