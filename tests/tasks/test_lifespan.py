@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import time
-from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
@@ -47,6 +46,20 @@ async def test_workers_share_a_lifespan(app):
     assert app.loops == {asyncio.get_running_loop()}
 
 
+async def test_a_worker_is_closed_only_when_its_lifespan_has_ended(name, queues):
+    events = []
+
+    @contextlib.asynccontextmanager
+    async def lifespan():
+        yield
+        await asyncio.sleep(0.3)
+        events.append("closed")
+
+    async with QueueWorker(Queue(name, lifespan=lifespan)):
+        pass
+    assert events == ["closed"]
+
+
 def test_all_runs_of_the_kit_have_one_loop(app, queues):
     for queue in app.queues:
         queues.run(queue)
@@ -87,10 +100,10 @@ def test_in_the_kit_only_an_advance_makes_a_job_due(queue, queues, shared_broker
     assert queues.run(queue) == (0, 0, 1)
 
 
-async def test_a_worker_that_starts_again_reads_the_instructions_and_runs_jobs(queue):
+async def test_a_worker_that_starts_again_reads_the_instructions_again(queue):
     calls = []
     task, worker = queue.task(calls.append, name="note"), QueueWorker(queue)
-    await task.using(run_after=timedelta(days=1)).aenqueue("creates the topic of instructions")
+    await queue.acancel((await task.aenqueue("cancelled")).id)
     for number in range(2):
         await task.aenqueue(number)
         async with asyncio.timeout(DEADLINE_S), worker:
