@@ -110,7 +110,7 @@ async def test_a_replica_that_has_only_the_end_of_a_hole_gives_that(caplog):
     [hole] = damaged.log.holes
     await mend(damaged)
     assert holes(damaged) == [(1, 2)]
-    repaired = caplog.records[-1].args[0]
+    *_, repaired = (each.args[0] for each in caplog.records if each.name == mending.logger.name)
     assert str(hole) in str(repaired)
     assert repaired != hole, "the warning must not say that the whole hole is repaired"
 

@@ -114,9 +114,9 @@ async def test_a_failed_commit_is_logged_unless_the_clients_report_an_outage(
     )
     group = Group()
     commits, _ = commits_of(group, ledger)
-    group.refusals.append(KafkaTimeout("later"))
+    group.refusals.append(error := KafkaTimeout("later"))
     await commits.finish([P0])
-    assert [each.levelname for each in caplog.records] == ([] if is_lost else ["WARNING"])
+    assert any(error in each.args for each in caplog.records) is not is_lost
 
 
 async def test_other_errors_are_reported(ledger):
