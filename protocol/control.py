@@ -518,7 +518,7 @@ UNKNOWN_CRC: Final = -1
 class EpochStart(NamedTuple):
     """The first batch of a leader epoch in a log: its offset, and its CRC or UNKNOWN_CRC.
 
-    With `may_begin_earlier`, the records just before it are deleted or compacted away.
+    With `may_begin_earlier`, the epoch of the offset before it is unknown, as after a deletion.
     """
 
     epoch: int

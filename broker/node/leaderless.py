@@ -201,7 +201,9 @@ def _confirmed_epoch(replica: Partition, last_epoch: int) -> int:
 
 
 def _epoch_start(replica: Partition, epoch: int, offset: int) -> EpochStart:
-    may_begin_earlier = offset <= replica.log.log_start_offset
+    # A replica does not know the epochs of a first segment that a repair has restored.
+    is_first_known = replica.epochs.epoch_at(offset - 1) == NO_EPOCH
+    may_begin_earlier = is_first_known or offset <= replica.log.log_start_offset
     if not may_begin_earlier and (before := _header_at(replica, offset - 1)):
         # A follower that has copied a compacted log never got the batches in its gaps.
         may_begin_earlier = before.base_offset >= offset

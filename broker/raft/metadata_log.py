@@ -157,12 +157,12 @@ class MetadataLog:
         headers = self.log.headers(offset)
         while offset < end_offset:
             header = next(headers, None)
-            if (
-                not header
-                or header.base_offset != offset
-                or header.partition_leader_epoch < self.last_epoch
-            ):
+            if not header or header.base_offset != offset:
                 raise self._damage_at(offset)
+            if header.partition_leader_epoch < self.last_epoch:
+                # Either batch may have the wrong epoch, and they may be in different files.
+                earlier = f"the one before it, in {self._path_at(offset - 1)}"
+                raise self._damage_at(offset, f"has a lower epoch than {earlier}")
             self._note_epoch(offset, header.partition_leader_epoch)
             offset = header.next_offset
 
@@ -262,10 +262,12 @@ class MetadataLog:
             (read_header(view), view) for view in islice(iterate_batches(part.read()), max_batches)
         ]
 
-    def _damage_at(self, offset: int) -> CorruptLog:
+    def _damage_at(self, offset: int, problem: str = "is damaged or missing") -> CorruptLog:
+        return CorruptLog(self._path_at(offset), 0, f"the batch with offset {offset} {problem}")
+
+    def _path_at(self, offset: int) -> str:
         begun = [each for each in self.log.segments if each.base_offset <= offset]
-        path = begun[-1].path("log") if begun else self.directory
-        return CorruptLog(path, 0, f"the batch with offset {offset} is damaged or missing")
+        return begun[-1].path("log") if begun else self.directory
 
     def _note_epoch(self, base_offset: int, epoch: int) -> None:
         if not self._epochs or epoch != self.last_epoch:

@@ -352,7 +352,7 @@ def lose_first_segment(disk, *others, batches):
 
 
 @pytest.mark.parametrize("seed", [*range(20), 1593, 5127, 6043])
-@pytest.mark.long_except("1593", "5127", "6043")
+@pytest.mark.long_except("19", "1593", "5127", "6043")
 def test_replicas_that_lose_random_sectors_keep_what_any_of_them_has(seed):
     random, flush = Random(seed), ("os", "fsync")[seed % 2]
     # An eligible replica trusts its flushes, and does not wait long for the others.

@@ -84,6 +84,11 @@ def test_an_epoch_at_the_log_start_may_have_begun_earlier():
     assert starts == (EpochStart(1, 7, 107, True), EpochStart(2, 8, 108, False))
 
 
+def test_the_first_known_epoch_may_have_begun_in_a_segment_that_was_restored():
+    starts = epoch_starts([(1, 7), (2, 8)])
+    assert starts == (EpochStart(1, 7, 107, True), EpochStart(2, 8, 108, False))
+
+
 @pytest.mark.parametrize("header_at", [damaged, without_descriptors])
 def test_an_epoch_is_reported_without_a_crc_if_its_first_batch_cannot_be_read(header_at):
     assert epoch_starts([(1, 0)], header_at=header_at) == (EpochStart(1, 0, -1, True),)
