@@ -65,7 +65,7 @@ def run(suites: Iterable[Suite], effort: Effort) -> Generator[Table]:
             load, began_s = machine.ForeignLoad(), time.monotonic()
             table = Table(suite.name, [])
             _start_targets(suite, effort, clusters, table)
-            if effort.warms_up:
+            if effort.warms_up and suite.touches_memory:
                 machine.touch_memory()
             for case in suite.cases:
                 _run_case(case, effort, clusters, table)

@@ -60,6 +60,8 @@ class Suite:
     """The clients whose versions the table names."""
     prepare: Callable[[Cluster, Effort], None] | None = None
     """Runs once on each new cluster, in place of the warm-up of a JVM; it needs its own `setup`."""
+    touches_memory: bool = True
+    """Whether `machine.touch_memory` runs first. That makes writes faster, but not steadier."""
 
 
 def percentiles(values: Sequence[float], unit: str) -> Figures:

@@ -32,6 +32,15 @@ def logging_case(log: list[str], **options) -> Case:
     return Case("case", measure, **options)
 
 
+@pytest.mark.parametrize("touches_memory", [True, False])
+def test_a_suite_decides_whether_memory_is_touched_first(monkeypatch, touches_memory):
+    touches = []
+    monkeypatch.setattr(runner.machine, "touch_memory", lambda: touches.append(None))
+    suite = Suite("suite", [A], [logging_case([])], touches_memory=touches_memory)
+    list(runner.run([suite], Effort()))
+    assert len(touches) == touches_memory
+
+
 def test_targets_take_turns_and_the_warm_up_does_not_count(monkeypatch):
     monkeypatch.setattr(runner.machine, "touch_memory", lambda: None)
     log = []

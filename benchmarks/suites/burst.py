@@ -108,5 +108,8 @@ ONE_NODE: Final = Suite(
         ),
         HIGHEST_RATE,
     ],
+    touches_memory=False,
 )
-THREE_NODES: Final = Suite("burst-cluster", [MINIKAFKA], [HIGHEST_RATE], Setup(nodes=3))
+THREE_NODES: Final = Suite(
+    "burst-cluster", [MINIKAFKA], [HIGHEST_RATE], Setup(nodes=3), touches_memory=False
+)

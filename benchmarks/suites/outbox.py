@@ -83,4 +83,5 @@ SUITE: Final = Suite(
         ),
     ],
     packages=["SQLAlchemy", "psycopg"],
+    touches_memory=False,
 )

@@ -241,6 +241,7 @@ SUITE: Final = Suite(
         ),
         Case(f"{BACKLOG:,} jobs wait (one round)", _backlog, warm_up_s=None, without=ON_REDIS),
     ],
+    touches_memory=False,
 )
 QUIET: Final = Suite(
     "quiet-queues",
@@ -254,4 +255,5 @@ QUIET: Final = Suite(
             warm_up_s=None,
         ),
     ],
+    touches_memory=False,
 )
