@@ -9,10 +9,12 @@ import pytest
 from minikafka.broker.share.sessions import ShareSession
 from minikafka.client.share.pace import HOLDING_MS
 from minikafka.client.work import dispatcher
+from minikafka.client.work.dispatcher import TURN_MS
 from minikafka.client.work.shares import backlog
 from minikafka.protocol.api import ApiKey
+from minikafka.tasks.worker.delayed_retries import DelayedRetries
 
-from .history import JobHistory
+from .history import JobHistory, Kind
 from .programs import SenderProgram, WorkerProgram
 from .stage import LOCK_S, Setup
 from .world import QueueWorld
@@ -185,6 +187,26 @@ def test_an_overdue_job_is_reported_during_a_long_fetch(monkeypatch):
         assert worker._worker.statistics.overdue == 1
 
     monkeypatch.setattr(dispatcher, "OVERDUE_S", 0.3)
+    assert QueueWorld(Setup()).play(story) == []
+
+
+def test_a_job_that_waits_in_the_worker_starts_even_if_its_timer_fires_early(monkeypatch):
+    """The timers of uvloop can do so, because they count whole milliseconds."""
+
+    async def story(world: QueueWorld) -> None:
+        await busy_worker(world)
+        world.postpone_s, world.lock_until_s = 0.5, world.loop.now_s + 0.25
+        await SenderProgram(world).send(job := world.job(Kind.POSTPONED))
+        await world.until(lambda: job.successes)
+        first_s, second_s = job.starts_s
+        assert second_s - first_s < world.postpone_s + TURN_MS / 1000 + AT_ONCE_S
+
+    def fire_early(self, delay_s: float) -> None:
+        dispatch_after(self, delay_s - 0.001)
+
+    dispatch_after = dispatcher.Dispatcher._dispatch_after
+    monkeypatch.setattr(dispatcher.Dispatcher, "_dispatch_after", fire_early)
+    monkeypatch.setattr(DelayedRetries, "postpone", mock.AsyncMock(return_value=False))
     assert QueueWorld(Setup()).play(story) == []
 
 

@@ -7,11 +7,12 @@ from unittest import mock
 import pytest
 
 from minikafka.protocol.api import ApiKey
+from minikafka.tasks.channel import WAIT_MS, QueueChannel
 from minikafka.tasks.worker.channel_watch import WARN_AFTER_S
 
 from .faults import freeze, slow_loop
 from .history import Kind
-from .operators import OBEY_S
+from .operators import OBEY_S, Operator
 from .programs import SenderProgram, WorkerProgram
 from .stage import LOCK_S, Setup
 from .starts import MAX_TURNS, cancel_behind_new_child
@@ -59,6 +60,21 @@ def test_a_job_that_is_cancelled_while_its_child_starts_is_dropped():
         assert not any(job.starts_s for job in cancelled)
 
     assert QueueWorld(Setup(slots=1, has_children=True, child_restart_s=4)).play(story) == []
+
+
+def test_a_worker_reads_a_new_instruction_without_asking_again_whether_there_is_one():
+    async def story(world: QueueWorld) -> None:
+        await SenderProgram(world).send(world.job(delay_s=0.3))  # This creates the channel.
+        operator, worker = Operator(world), await warm_worker(world)
+        with mock.patch.object(
+            QueueChannel, "has_news", autospec=True, side_effect=QueueChannel.has_news
+        ) as has_news:
+            await operator.pause_queue()
+            await world.until(lambda: "operator" in worker.pause_causes)
+        assert {call.args[2:] for call in has_news.call_args_list} == {(WAIT_MS,)}
+        await operator.resume()
+
+    play(story)
 
 
 def test_a_slow_worker_connects_again_and_starts_a_job():
