@@ -7,9 +7,9 @@ defaults. The methods of the blocking clients are coroutines too, but never awai
 import asyncio
 import os
 import threading
+from abc import ABC, abstractmethod
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Sequence, Sized
 from contextlib import asynccontextmanager, contextmanager
-from importlib import import_module
 from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -34,22 +34,20 @@ class Job(NamedTuple):
     linger_ms: int = LINGER_MS
 
 
-class Minikafka:
-    """minikafka's asyncio client. The `read` methods touch each value, so that it is decoded."""
+class Client(ABC):
+    """The loops of an asyncio client. The `read` methods touch each value, so that it is decoded.
+
+    A subclass imports its library only when it is used, so that a process loads no other one.
+    """
 
     def __init__(self, job: Job) -> None:
         self.job = job
 
-    def new_producer(self) -> Any:
-        return import_module(self.job.library).Producer(
-            bootstrap_servers=self.job.bootstrap,
-            batch_size_bytes=BATCH_BYTES,
-            linger_ms=self.job.linger_ms,
-        )
+    @abstractmethod
+    def new_producer(self) -> Any: ...
 
-    def new_consumer(self, **options: Any) -> Any:
-        module = import_module(self.job.library)
-        return module.Consumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
+    @abstractmethod
+    def new_consumer(self, **options: Any) -> Any: ...
 
     @asynccontextmanager
     async def opened(self, client: Any) -> AsyncGenerator[Any]:
@@ -76,42 +74,8 @@ class Minikafka:
         return sum([bool(record.value) for records in lists.values() for record in records])
 
 
-class Aiokafka(Minikafka):
-    """It has the same methods."""
-
-    def new_producer(self) -> Any:
-        from aiokafka import AIOKafkaProducer
-
-        return AIOKafkaProducer(
-            bootstrap_servers=self.job.bootstrap,
-            enable_idempotence=True,
-            max_batch_size=BATCH_BYTES,
-            linger_ms=self.job.linger_ms,
-        )
-
-    def new_consumer(self, **options: Any) -> Any:
-        from aiokafka import AIOKafkaConsumer
-
-        return AIOKafkaConsumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
-
-
-class KafkaPython(Minikafka):
-    """kafka-python."""
-
-    def new_producer(self) -> Any:
-        from kafka import KafkaProducer
-
-        return KafkaProducer(
-            bootstrap_servers=self.job.bootstrap,
-            enable_idempotence=True,
-            batch_size=BATCH_BYTES,
-            linger_ms=self.job.linger_ms,
-        )
-
-    def new_consumer(self, **options: Any) -> Any:
-        from kafka import KafkaConsumer
-
-        return KafkaConsumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
+class BlockingClient(Client):
+    """The same loops for a blocking client, with the method names of kafka-python."""
 
     @asynccontextmanager
     async def opened(self, client: Any) -> AsyncGenerator[Any]:
@@ -138,14 +102,40 @@ class KafkaPython(Minikafka):
         return sum([bool(record.value) for records in lists.values() for record in records])
 
 
-class Blocking(KafkaPython):
-    """minikafka's blocking client: it has the asyncio one's options, and kafka-python's loops."""
+class Minikafka(Client):
+    """minikafka's asyncio client."""
 
     def new_producer(self) -> Any:
-        return Minikafka.new_producer(self)
+        from minikafka import Producer
+
+        return Producer(
+            bootstrap_servers=self.job.bootstrap,
+            batch_size_bytes=BATCH_BYTES,
+            linger_ms=self.job.linger_ms,
+        )
 
     def new_consumer(self, **options: Any) -> Any:
-        return Minikafka.new_consumer(self, **options)
+        from minikafka import Consumer
+
+        return Consumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
+
+
+class MinikafkaSync(BlockingClient):
+    """minikafka's blocking client."""
+
+    def new_producer(self) -> Any:
+        from minikafka.sync import Producer
+
+        return Producer(
+            bootstrap_servers=self.job.bootstrap,
+            batch_size_bytes=BATCH_BYTES,
+            linger_ms=self.job.linger_ms,
+        )
+
+    def new_consumer(self, **options: Any) -> Any:
+        from minikafka.sync import Consumer
+
+        return Consumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
 
     @asynccontextmanager
     async def opened(self, client: Any) -> AsyncGenerator[Any]:
@@ -160,7 +150,45 @@ class Blocking(KafkaPython):
         return sum([bool(record.value) for records in lists.values() for record in records])
 
 
-class Confluent(KafkaPython):
+class Aiokafka(Client):
+    """aiokafka."""
+
+    def new_producer(self) -> Any:
+        from aiokafka import AIOKafkaProducer
+
+        return AIOKafkaProducer(
+            bootstrap_servers=self.job.bootstrap,
+            enable_idempotence=True,
+            max_batch_size=BATCH_BYTES,
+            linger_ms=self.job.linger_ms,
+        )
+
+    def new_consumer(self, **options: Any) -> Any:
+        from aiokafka import AIOKafkaConsumer
+
+        return AIOKafkaConsumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
+
+
+class KafkaPython(BlockingClient):
+    """kafka-python."""
+
+    def new_producer(self) -> Any:
+        from kafka import KafkaProducer
+
+        return KafkaProducer(
+            bootstrap_servers=self.job.bootstrap,
+            enable_idempotence=True,
+            batch_size=BATCH_BYTES,
+            linger_ms=self.job.linger_ms,
+        )
+
+    def new_consumer(self, **options: Any) -> Any:
+        from kafka import KafkaConsumer
+
+        return KafkaConsumer(self.job.topic, bootstrap_servers=self.job.bootstrap, **options)
+
+
+class Confluent(BlockingClient):
     """confluent-kafka, whose consumer needs a group."""
 
     def new_producer(self) -> Any:
@@ -201,15 +229,15 @@ class Confluent(KafkaPython):
         return sum([bool(each.value()) for each in consumer.consume(POLL_RECORDS, POLL_MS / 1000)])
 
 
-LIBRARIES: Final = {
+LIBRARIES: Final[dict[str, type[Client]]] = {
     "minikafka": Minikafka,
-    "minikafka.sync": Blocking,
+    "minikafka.sync": MinikafkaSync,
     "aiokafka": Aiokafka,
     "kafka-python": KafkaPython,
     "confluent-kafka": Confluent,
 }
 Figures = dict[str, float]
-Work = Callable[[Minikafka, Job], Coroutine[None, None, Figures]]
+Work = Callable[[Client, Job], Coroutine[None, None, Figures]]
 
 
 def run(pipe: Connection, work: Work, job: Job) -> Figures:
@@ -217,7 +245,7 @@ def run(pipe: Connection, work: Work, job: Job) -> Figures:
     return asyncio.run(work(LIBRARIES[job.library](job), job))
 
 
-async def send(library: Minikafka, job: Job) -> Figures:
+async def send(library: Client, job: Job) -> Figures:
     """Send one record after the other, and wait for the acknowledgements at the end."""
     async with library.opened(library.new_producer()) as producer:
         await library.send(producer, 100)
@@ -226,7 +254,7 @@ async def send(library: Minikafka, job: Job) -> Figures:
     return _rate(meter, job)
 
 
-async def send_and_wait(library: Minikafka, job: Job) -> Figures:
+async def send_and_wait(library: Client, job: Job) -> Figures:
     """Wait for the acknowledgement of each record before the next one is sent."""
     value = bytes(job.record_bytes)
     async with library.opened(library.new_producer()) as producer:
@@ -237,7 +265,7 @@ async def send_and_wait(library: Minikafka, job: Job) -> Figures:
     return _rate(meter, job)
 
 
-async def read_singly(library: Minikafka, job: Job) -> Figures:
+async def read_singly(library: Client, job: Job) -> Figures:
     """Read one record after the other."""
     async with _reading(library) as consumer:
         with Meter([os.getpid()]) as meter:
@@ -245,7 +273,7 @@ async def read_singly(library: Minikafka, job: Job) -> Figures:
     return _rate(meter, job)
 
 
-async def read_lists(library: Minikafka, job: Job) -> Figures:
+async def read_lists(library: Client, job: Job) -> Figures:
     """Read up to 500 records per call."""
     async with _reading(library) as consumer:
         with Meter([os.getpid()]) as meter:
@@ -255,7 +283,7 @@ async def read_lists(library: Minikafka, job: Job) -> Figures:
     return _rate(meter, job)
 
 
-async def read_slowly(library: Minikafka, job: Job) -> Figures:
+async def read_slowly(library: Client, job: Job) -> Figures:
     """Read one record every 10 ms."""
     unopened = library.new_consumer(auto_offset_reset="earliest")
     with _memory_growth() as figures:
@@ -266,7 +294,7 @@ async def read_slowly(library: Minikafka, job: Job) -> Figures:
     return figures
 
 
-async def rebalance(library: Minikafka, job: Job) -> Figures:
+async def rebalance(library: Client, job: Job) -> Figures:
     """Start a classic group of three members, each in a thread, and close one of them."""
     owned: list[Sized] = [(), (), ()]
     leaves = threading.Event()
@@ -294,7 +322,7 @@ async def rebalance(library: Minikafka, job: Job) -> Figures:
 
 
 @asynccontextmanager
-async def _reading(library: Minikafka) -> AsyncGenerator[Any]:
+async def _reading(library: Client) -> AsyncGenerator[Any]:
     """Yield a consumer that has read its first record."""
     async with library.opened(library.new_consumer(auto_offset_reset="earliest")) as consumer:
         await library.read_singly(consumer, 1)
