@@ -10,8 +10,9 @@ from minikafka.broker.controller.partitions import Election
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.raft.messages import NO_NODE
-from minikafka.protocol.control import EpochStart, LogDetails
+from minikafka.protocol.control import EpochEnd, EpochStart, LogDetails
 from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.primitives import NO_EPOCH
 
 from .story import Story, result_of
 
@@ -125,12 +126,7 @@ def test_the_only_batch_of_an_epoch_beats_an_eligible_log_only_if_that_is_empty(
     is_empty: bool, leader: int
 ) -> None:
     """An empty log knows the epoch of a batch that it has lost, and has no record to defend."""
-    story = Story()
-    for line in ("fence 3", "fence 2", "crash 1"):
-        story.play(line)
-    story.register(2, has_crashed=True)
-    for line in ("unfence 1", "unfence 2", "unfence 3", "log 1 0 5"):
-        story.play(line)
+    story = after_crashes(Story())
     story.report(2, last_epoch=1, end_offset=9, details=(LogDetails(1, is_empty),))
     story.report(3, last_epoch=1, end_offset=10, details=(LogDetails(0),))
     assert story.partition.leader == leader
@@ -200,14 +196,67 @@ def test_a_log_gives_way_only_to_replicas_that_were_in_sync_after_its_last_epoch
     assert story.partition.leader == leader
 
 
-def leader_among(longer: EpochStart, eligible: EpochStart | None = None) -> int:
-    """Return the leader if the eligible broker 2 has 9 records, and broker 3 has 12."""
+@pytest.mark.parametrize(("crc", "leader"), [(77, 3), (70, 2)])
+def test_the_last_batch_of_an_eligible_log_is_compared_with_the_end_of_the_same_epoch(
+    crc: int, leader: int
+) -> None:
+    story, earlier = after_crashes(Story()), EpochEnd(epoch=0, offset=4, crc=70)
+    eligible = LogDetails(1, epoch_ends=(earlier, EpochEnd(epoch=1, offset=8, crc=77)))
+    longer = LogDetails(2, epoch_ends=(earlier, EpochEnd(epoch=1, offset=8, crc=crc)))
+    story.report(2, last_epoch=1, end_offset=9, details=(eligible,))
+    story.report(3, last_epoch=2, end_offset=12, details=(longer,))
+    assert story.partition.leader == leader
+
+
+def test_a_longer_log_is_not_elected_if_its_broker_was_fenced_after_its_report() -> None:
+    story = after_crashes(Story())
+    for line in ("log 3 0 12", "fence 3", "log 2 0 9"):
+        story.play(line)
+    assert story.partition.leader == 2
+
+
+@pytest.mark.parametrize(("end_offset", "leader"), [(9, 2), (0, 3)])
+def test_an_eligible_log_without_a_known_epoch_gives_way_only_if_it_is_empty(
+    end_offset: int, leader: int
+) -> None:
+    story = after_crashes(Story())
+    story.report(2, last_epoch=NO_EPOCH, end_offset=end_offset)
+    story.report(3, last_epoch=0, end_offset=12)
+    assert story.partition.leader == leader
+
+
+@pytest.mark.parametrize(("last_epoch", "leader"), [(1, 2), (2, 3)])
+def test_an_eligible_log_gives_way_only_if_it_has_an_epoch_since_the_last_unclean_election(
+    last_epoch: int, leader: int
+) -> None:
+    """Otherwise the longer log may end with records that the unclean election has discarded."""
     story = Story()
+    for line in ("fence 3", "fence 2", "fence 1", "unfence 3", "log 3 0 5", "elect unclean"):
+        story.play(line)
+    for line in ("unfence 1", "unfence 2", "isr 1 2 3", "elect preferred"):
+        story.play(line)
+    assert after_crashes(story).partition.unclean_epoch == 2
+    story.report(2, last_epoch, end_offset=9)
+    story.report(3, last_epoch, end_offset=12)
+    assert story.partition.leader == leader
+
+
+def after_crashes(story: Story) -> Story:
+    """Leave the partition without a leader. Only broker 2 is eligible, and it has crashed.
+
+    Broker 1 has reported 5 records, and the reports of brokers 2 and 3 are still missing.
+    """
     for line in ("fence 3", "fence 2", "crash 1"):
         story.play(line)
     story.register(2, has_crashed=True)
     for line in ("unfence 1", "unfence 2", "unfence 3", "log 1 0 5"):
         story.play(line)
+    return story
+
+
+def leader_among(longer: EpochStart, eligible: EpochStart | None = None) -> int:
+    """Return the leader if the eligible broker 2 has 9 records, and broker 3 has 12."""
+    story = after_crashes(Story())
     details = (LogDetails(1, epoch_starts=(eligible,)),) if eligible else ()
     story.report(2, last_epoch=1, end_offset=9, details=details)
     details = (LogDetails(longer.epoch, epoch_starts=(longer,)),)

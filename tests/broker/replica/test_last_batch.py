@@ -27,10 +27,10 @@ def world(monkeypatch) -> World:
     return world
 
 
-def elect(world: World, leader: int, epoch: int) -> None:
+def elect(world: World, leader: int, epoch: int, **changes) -> None:
     """Give all brokers their roles, whatever the controller would decide."""
     world.settled()
-    image = replace(world.now, leader=leader, leader_epoch=epoch)
+    image = replace(world.now, leader=leader, leader_epoch=epoch, **changes)
     for broker in world.brokers.values():
         if broker.id == leader:
             broker.partition.lead(image, broker.image.brokers, world.clock.now_ms)
@@ -91,11 +91,22 @@ def test_a_last_batch_that_the_leader_has_compacted_stays_only_in_an_eligible_re
     world.produce(1, b"b", b"c")
     world.fetch(2, 3, rounds=2)
     restart(world, 2)
-    elect(world, 1, epoch=0)
-    world.partition(2).elections.elr = (2,) if is_eligible else ()
+    elect(world, 1, epoch=0, elr=(2,) if is_eligible else ())
     fetch_compacted(world, 2, **compacted)
     assert world.ask(2).partition.fetch_offset == (3 if is_eligible else 0)
     world.fetch(2)
+    assert world.values(2) == {0: b"a", 1: b"b", 2: b"c"}
+
+
+def test_an_eligible_replica_keeps_a_last_batch_that_only_it_has_compacted(world: World) -> None:
+    world.produce(1, b"b", b"c")
+    world.fetch(2, 3, rounds=2)
+    restart(world, 2)
+    elect(world, 1, epoch=0, elr=(2,))
+    elections = world.partition(2).elections
+    elections.unverified_batch = elections.unverified_batch._replace(record_count=1)
+    world.fetch(2)
+    assert elections.unverified_batch is None
     assert world.values(2) == {0: b"a", 1: b"b", 2: b"c"}
 
 
@@ -121,3 +132,5 @@ def test_a_follower_behind_the_high_watermark_replaces_a_compacted_batch_unless_
         world.fetch(2)  # This removes its epoch without records.
     world.fetch(2)
     assert world.partition(2).log.log_end_offset == end_offset
+    world.fetch(2)
+    assert world.values(2) == world.values(world.partition(2).leader_id)
