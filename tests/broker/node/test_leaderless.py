@@ -1,19 +1,52 @@
-"""What a broker reports of the leader epochs of a log whose partition has no leader."""
+"""What a broker reports of the end and the epochs of a log whose partition has no leader."""
 
 from types import SimpleNamespace
 
 import pytest
 
+from minikafka.broker.controller.partitions import UNKNOWN_END
 from minikafka.broker.log.files import StorageError
 from minikafka.broker.node.leaderless import (
     MAX_EPOCHS,
     MAX_LOGS,
+    LeaderlessPartitions,
     _details_of,
     _end_with_future_epoch,
 )
+from minikafka.broker.raft.messages import EpochAndOffset
 from minikafka.broker.replica.epochs import LeaderEpochs
+from minikafka.broker.replica.manager import Unserved
 from minikafka.protocol import control_frame
 from minikafka.protocol.control import EpochEnd, EpochStart, LogDetails, LogEnd, ReportLogEnds
+from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.primitives import NO_EPOCH
+
+DAMAGED = Unserved(ErrorCode.KAFKA_STORAGE_ERROR, is_damaged=True)
+
+
+def reported_end(reason, unloaded=None):
+    """Return the end that a broker reports for a replica that is not open, or None."""
+    replicas = SimpleNamespace(
+        look_up=lambda *_: reason, unloaded={("orders", 0): unloaded} if unloaded else {}
+    )
+    leaderless = LeaderlessPartitions(1, lambda: 1, SimpleNamespace(listeners=[]), replicas)
+    topic = SimpleNamespace(name="orders", topic_id=bytes(16))
+    entry = leaderless._entry(topic, SimpleNamespace(index=0, leader_epoch=5))
+    return entry and EpochAndOffset(entry.end.last_epoch, entry.end.end_offset)
+
+
+def test_a_replica_that_is_not_open_is_reported_only_if_it_is_damaged():
+    assert reported_end(Unserved(ErrorCode.KAFKA_STORAGE_ERROR)) is None
+    assert reported_end(DAMAGED) == UNKNOWN_END
+
+
+@pytest.mark.parametrize(
+    ("last_epoch", "reported"), [(3, EpochAndOffset(epoch=3, offset=20)), (NO_EPOCH, UNKNOWN_END)]
+)
+def test_the_end_of_an_unloaded_log_counts_only_if_its_last_epoch_is_known(last_epoch, reported):
+    log = SimpleNamespace(log_end_offset=20)
+    unloaded = SimpleNamespace(log=log, tears=[], last_epoch=last_epoch, ends_in_lower_epoch=False)
+    assert reported_end(DAMAGED, unloaded) == reported
 
 
 @pytest.mark.parametrize(

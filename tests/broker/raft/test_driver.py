@@ -53,6 +53,15 @@ async def test_three_elect_one_and_make_one_cluster(tmp_path: Path) -> None:
         assert [each.controller.is_active for each in nodes.up].count(True) == 1
 
 
+async def test_a_disk_may_hang_while_a_new_node_looks_for_its_cluster(tmp_path: Path) -> None:
+    async with cluster(tmp_path, started=False) as nodes:
+        await nodes[1].start()
+        quorum = nodes[1].controller.quorum
+        assert not quorum.voters, "the state machine has not started yet"
+        quorum.disk_hangs()
+        assert not nodes[1].failures
+
+
 async def test_committed_records_reach_every_node_with_the_same_offset(tmp_path: Path) -> None:
     async with cluster(tmp_path) as nodes:
         leader = await nodes.leader()

@@ -3,6 +3,7 @@
 import ast
 import asyncio
 from collections import Counter
+from contextvars import Context
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,7 @@ from minikafka.broker.coordinator.shard import Shard
 from minikafka.broker.node.parts import NodeError
 from minikafka.broker.raft.metadata_log import MetadataLog
 from minikafka.broker.replica.fetcher import LeaderFetcher
-from minikafka.broker.runtime.tasks import RESTART_S, TaskFailed, start_task
+from minikafka.broker.runtime.tasks import RESTART_S, TaskFailed, guarded, start_task
 from minikafka.protocol.topic_partition import TopicPartition
 
 from ...parts import parts_of
@@ -105,6 +106,11 @@ async def test_a_cancelled_task_is_not_a_failure(tmp_path):
         task.cancel()
         await asyncio.wait([task])
         assert not node.node.stopping.done()
+
+
+async def test_a_failure_outside_any_node_is_only_logged(caplog):
+    Context().run(guarded(fail, "a timer"))
+    assert [each.exc_info[0] for each in caplog.records if each.exc_info] == [Bug]
 
 
 def test_a_timer_that_fails_stops_its_node(monkeypatch):

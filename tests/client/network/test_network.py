@@ -18,6 +18,7 @@ from minikafka.client.network.network import (
     Signal,
     Wakeup,
 )
+from minikafka.protocol.api.api_versions import ApiVersionsResponse, FinalizedFeature
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
@@ -314,6 +315,39 @@ async def test_an_outage_counts_once(network):
     network.loop.block(2 * IDLE_S)
     await network.connection(1, 5000, Lane.FETCHES)
     assert network.outage_count == 1
+
+
+async def test_all_idle_connections_are_closed_if_one_does_not_respond(scripted):
+    network = Network(NetworkSettings((address_of(scripted),), idle_patience_ms=1), Random(1))
+    await network.start()
+    silent, idle = await network.connection(1, 5000), await network.connection(1, 5000, Lane.JOINS)
+    recent = await network.connection(1, 5000, Lane.FETCHES)
+    network.loop.block(2 * IDLE_S)
+    await recent.request(MetadataRequest(topics=[]), MetadataResponse, 5000)
+    scripted.handlers[METADATA] = lambda _: SILENCE
+    response = silent.submit(MetadataRequest(topics=[]), MetadataResponse, 5000)
+    with network.watch(silent), pytest.raises(KafkaError) as raised:
+        await response
+    assert raised.value.code is ErrorCode.NETWORK_EXCEPTION
+    assert silent.is_closed
+    assert idle.is_closed
+    assert not recent.is_closed
+    await network.close()
+
+
+async def test_the_level_of_a_feature_comes_from_the_newest_features_epoch(scripted, network):
+    for lane, epoch, level in (Lane.DEFAULT, 5, 2), (Lane.FETCHES, 9, 1), (Lane.JOINS, 7, 3):
+        response = ApiVersionsResponse(
+            error_code=0,
+            api_keys=scripted.versions,
+            finalized_features=[
+                FinalizedFeature(name="f", max_version_level=level, min_version_level=level)
+            ],
+            finalized_features_epoch=epoch,
+        )
+        scripted.handlers[API_VERSIONS] = lambda _, response=response: response
+        await network.connection(1, 5000, lane)
+    assert network.feature_level("f") == 1
 
 
 async def test_a_removed_broker_gets_no_requests_while_it_is_connected():

@@ -51,6 +51,12 @@ def test_an_outage_has_a_warning_a_reminder_each_minute_and_an_end():
     assert logged_at(warnings, range(160, 175), *OUTAGE) == [170]
 
 
+def test_the_end_of_an_outage_is_logged_with_its_length():
+    warnings = RetryWarnings()
+    logged_at(warnings, range(100, 125), *OUTAGE)
+    assert "25" in (responding(warnings, 125_000) or "").split()
+
+
 def test_restarts_that_are_over_in_time_are_not_logged():
     warnings = RetryWarnings()
     for start_s in 0, 20, 40:
@@ -93,6 +99,7 @@ def test_a_caller_can_ignore_a_connection_that_has_only_just_broken():
 def test_a_failure_that_no_client_has_followed_up_is_forgotten():
     warnings = RetryWarnings()
     warnings.connection_failed(0)
+    assert warnings.is_lost(FORGET_AFTER_MS)
     assert not warnings.is_lost(FORGET_AFTER_MS + 1)
     assert logged_at(warnings, range(100, 109), *OUTAGE) == []
 
