@@ -134,6 +134,18 @@ def test_a_read_finds_damage_after_the_background_pass(folder):
     assert reported == [raised.value]
 
 
+def test_damage_is_reported_if_only_a_header_is_read(folder):
+    log = reopen(folder)
+    reported = []
+    log.on_damage = reported.append
+    path = folder / f"{SECOND}.log"
+    with path.open("r+b") as file:
+        file.seek(BATCH_BYTES - 2)
+        file.write(b"?")
+    assert log.header_at(8) is None
+    assert [each.path for each in reported] == [str(path)]
+
+
 def test_a_file_that_shrinks_under_a_reader_is_found_by_the_next_read(folder):
     log = reopen(folder)
     verify(log)

@@ -1,6 +1,7 @@
 """What a broker reports of the end and the epochs of a log whose partition has no leader."""
 
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -10,12 +11,14 @@ from minikafka.broker.node.leaderless import (
     MAX_EPOCHS,
     MAX_LOGS,
     LeaderlessPartitions,
+    _confirmed_epoch,
     _details_of,
     _end_with_future_epoch,
 )
 from minikafka.broker.raft.messages import EpochAndOffset
 from minikafka.broker.replica.epochs import LeaderEpochs
 from minikafka.broker.replica.manager import Unserved
+from minikafka.broker.replica.partition import Partition
 from minikafka.protocol import control_frame
 from minikafka.protocol.control import EpochEnd, EpochStart, LogDetails, LogEnd, ReportLogEnds
 from minikafka.protocol.errors import ErrorCode
@@ -24,10 +27,10 @@ from minikafka.protocol.primitives import NO_EPOCH
 DAMAGED = Unserved(ErrorCode.KAFKA_STORAGE_ERROR, is_damaged=True)
 
 
-def reported_end(reason, unloaded=None):
-    """Return the end that a broker reports for a replica that is not open, or None."""
+def reported_end(found, unloaded=None):
+    """Return the end that a broker reports, or None; `found` is a replica or why it is not open."""
     replicas = SimpleNamespace(
-        look_up=lambda *_: reason, unloaded={("orders", 0): unloaded} if unloaded else {}
+        look_up=lambda *_: found, unloaded={("orders", 0): unloaded} if unloaded else {}
     )
     leaderless = LeaderlessPartitions(1, lambda: 1, SimpleNamespace(listeners=[]), replicas)
     topic = SimpleNamespace(name="orders", topic_id=bytes(16))
@@ -38,6 +41,21 @@ def reported_end(reason, unloaded=None):
 def test_a_replica_that_is_not_open_is_reported_only_if_it_is_damaged():
     assert reported_end(Unserved(ErrorCode.KAFKA_STORAGE_ERROR)) is None
     assert reported_end(DAMAGED) == UNKNOWN_END
+
+
+@pytest.mark.parametrize(
+    ("may_lead", "reported"), [(False, None), (True, EpochAndOffset(epoch=NO_EPOCH, offset=0))]
+)
+def test_an_empty_log_without_epochs_is_reported_only_if_its_start_is_confirmed(may_lead, reported):
+    replica = Mock(
+        spec=Partition,
+        leader_epoch=5,
+        epochs=LeaderEpochs([]),
+        log=SimpleNamespace(log_start_offset=0, log_end_offset=0),
+        start_check=SimpleNamespace(may_lead=may_lead),
+        elections=SimpleNamespace(loaded_high_watermark=0, unverified_batch=None),
+    )
+    assert reported_end(replica) == reported
 
 
 @pytest.mark.parametrize(
@@ -57,14 +75,36 @@ def test_the_end_of_an_unloaded_log_counts_only_if_its_last_epoch_is_known(last_
         pytest.param(9, (65, 10), id="the cluster has lost metadata"),
     ],
 )
-def test_a_future_epoch_counts_only_if_a_checkpoint_confirms_it(high_watermark, reported):
+@pytest.mark.parametrize("leader_epoch", [2, 65])
+def test_a_future_epoch_counts_only_if_a_checkpoint_confirms_it(
+    leader_epoch, high_watermark, reported
+):
     replica = SimpleNamespace(
-        leader_epoch=2,
+        leader_epoch=leader_epoch,
         epochs=LeaderEpochs([(1, 0), (65, 8)]),
         log=SimpleNamespace(log_end_offset=10),
         elections=SimpleNamespace(loaded_high_watermark=high_watermark),
     )
     assert _end_with_future_epoch(replica, 65) == reported
+
+
+@pytest.mark.parametrize(
+    ("entries", "batch_offset", "confirmed"),
+    [
+        pytest.param([(3, 0)], 0, NO_EPOCH, id="the first batch that was ever written"),
+        pytest.param([(2, 0), (3, 1)], 1, 2, id="the batch before it is there"),
+        pytest.param([(3, 1)], 1, 3, id="the batch before it is deleted"),
+    ],
+)
+def test_an_unverified_batch_confirms_its_epoch_only_if_those_before_it_are_deleted(
+    entries, batch_offset, confirmed
+):
+    replica = SimpleNamespace(
+        epochs=LeaderEpochs(entries),
+        log=SimpleNamespace(log_start_offset=entries[0][1]),
+        elections=SimpleNamespace(unverified_batch=SimpleNamespace(base_offset=batch_offset)),
+    )
+    assert _confirmed_epoch(replica, 3) == confirmed
 
 
 def readable(offset):

@@ -89,6 +89,16 @@ def test_a_flipped_bit_in_the_last_batch_is_refused(tmp_path):
             end_offset(tmp_path)
 
 
+def test_a_batch_with_a_lower_epoch_than_the_one_before_it_is_refused(tmp_path):
+    first = bytes(build_batch([Record(0, 0, None, b"v")], base_offset=0, leader_epoch=2))
+    write(tmp_path, first)
+    path = write(tmp_path, BATCHES[1], 1)
+    with pytest.raises(CorruptLog) as raised:
+        end_offset(tmp_path, 2)
+    assert raised.value.path == str(path)
+    assert path.read_bytes() == BATCHES[1]
+
+
 def test_zeros_in_confirmed_records_are_refused(tmp_path):
     content, offset = torn(3)
     path = write(tmp_path, content)

@@ -340,6 +340,21 @@ def test_a_keep_alive_does_not_acknowledge_the_records_that_are_being_written():
     assert world.applied(1) == ["a"]
 
 
+@pytest.mark.parametrize("seed", range(5))
+def test_the_fetch_after_a_write_goes_to_the_leader_although_a_keep_alive_is_pending(seed):
+    world = World(voters=5, seed=seed)
+    world.elect(1)
+    world.slow_disks = True
+    world.propose(1, "a")
+    world.finish_write(1)
+    world.settle()
+    world.now_ms += FETCH_WAIT_MS
+    world.tick(2)
+    world.finish_write(2)
+    keep_alive, fetch = world.wire
+    assert keep_alive.to == fetch.to == 1
+
+
 def test_a_keep_alive_does_not_take_a_restarted_node_for_the_leader():
     world = World()
     world.elect(1)

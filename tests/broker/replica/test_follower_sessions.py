@@ -1,13 +1,18 @@
 """A leader leaves idle partitions out of a follower's fetches, and still keeps the ISR right."""
 
+from dataclasses import replace
+
 import pytest
 
-from minikafka.broker.metadata.records import BrokerState
+from minikafka.broker.metadata.records import BrokerState, PartitionCreated
+from minikafka.broker.replica import appending
 from minikafka.broker.replica.deleting import delete_records
-from minikafka.protocol.api.fetch import FetchResponse, ForgottenTopic
+from minikafka.broker.replica.store import PartitionIdentity
+from minikafka.protocol.api.fetch import FetchRequestTopic, FetchResponse, ForgottenTopic
 from minikafka.protocol.errors import ErrorCode
 
-from .replica_world import MAX_LAG_MS, TOPIC_ID, World
+from ..in_process import batch_of
+from .replica_world import BROKERS, MAX_LAG_MS, TOPIC_ID, WALL_MS, World
 
 
 class Session:
@@ -149,3 +154,49 @@ def test_an_earlier_registration_cannot_replace_the_session(world: World) -> Non
     session = Session(world)
     assert world.respond(late, session_epoch=0).session_id == 0
     assert session.fetch().error_code == ErrorCode.NONE
+
+
+def lead_second_partition(world: World, *values: bytes) -> None:
+    """Let broker 1 lead partition 1 too, with these records."""
+    broker = world.brokers[1]
+    broker.image.apply(
+        PartitionCreated(
+            topic_id=TOPIC_ID,
+            index=1,
+            replicas=BROKERS,
+            isr=BROKERS,
+            leader=1,
+            leader_epoch=0,
+            partition_epoch=0,
+        )
+    )
+    partition = broker.store.open(PartitionIdentity("orders", TOPIC_ID, 1), broker.config)
+    broker.replicas.add(partition)
+    image = broker.image.topics["orders"].partitions[1]
+    partition.lead(image, broker.image.brokers, world.clock.now_ms)
+    for value in values:
+        appending.append(partition, memoryview(batch_of(value)), WALL_MS, 1)
+    partition.write()
+
+
+@pytest.mark.parametrize(
+    ("values", "max_bytes", "has_records"),
+    [
+        pytest.param([b"b"], 1000, {0: True, 1: True}, id="its records fit"),
+        pytest.param([b"b"], 1, {0: True}, id="its records do not fit"),
+        pytest.param([], 1, {0: True, 1: False}, id="it has no records"),
+    ],
+)
+def test_a_later_partition_is_left_out_of_a_response_only_if_its_records_do_not_fit(
+    values: list[bytes], max_bytes: int, has_records: dict[int, bool]
+) -> None:
+    world = World()
+    world.produce(1, b"a")
+    lead_second_partition(world, *values)
+    question = world.ask(3)
+    assert question is not None
+    both = [question.partition, replace(question.partition, partition=1)]
+    topics = [FetchRequestTopic(topic_id=TOPIC_ID, partitions=both)]
+    (topic,) = world.respond(question, topics=topics, max_bytes=max_bytes).responses
+    assert {each.partition_index: bool(each.records) for each in topic.partitions} == has_records
+    assert not any(each.error_code for each in topic.partitions)
