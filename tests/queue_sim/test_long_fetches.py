@@ -180,6 +180,26 @@ def test_a_claim_does_not_wait_for_the_end_of_a_long_fetch():
     assert QueueWorld(Setup()).play(story) == []
 
 
+def test_the_fetch_of_a_claim_does_not_wait_and_so_is_not_interrupted():
+    async def story(world: QueueWorld) -> None:
+        worker, requests = await busy_worker(world, 1), []
+        source = worker._worker._source
+        [work] = source.jobs.running
+
+        def claim_again_during_the_first_fetch(api: ApiKey) -> None:
+            if api is ApiKey.SHARE_FETCH and api not in requests:
+                asyncio.get_running_loop().call_soon(source.feed.claim, work.delivery)
+            requests.append(api)
+
+        worker.on_request = claim_again_during_the_first_fetch
+        worker.process.call(lambda: source.feed.claim(work.delivery))
+        await asyncio.sleep(AT_ONCE_S)
+        assert ApiKey.SHARE_FETCH in requests
+        assert requests.count(ApiKey.SHARE_ACKNOWLEDGE) == 1  # It has ended the long fetch.
+
+    assert QueueWorld(Setup()).play(story) == []
+
+
 def test_an_overdue_job_is_reported_during_a_long_fetch(monkeypatch):
     async def story(world: QueueWorld) -> None:
         worker = await busy_worker(world, 1)

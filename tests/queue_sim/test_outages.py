@@ -12,7 +12,7 @@ from minikafka import AdminClient, Consumer, NewTopic, Producer
 from ..effort import variants
 from ..sim.process import PROCESS
 from .programs import Program, SenderProgram, WorkerProgram
-from .stage import Setup
+from .stage import LOCK_S, Setup
 from .world import QueueWorld
 
 Lines = dict[str, list[str]]
@@ -114,6 +114,26 @@ def test_a_restart_of_each_node_gives_no_warning(lines, nodes):
 
     play(Setup(nodes=nodes), restart)
     assert lines == {}
+
+
+@pytest.mark.parametrize("has_expired", [False, True], ids=["restart", "expiry"])
+def test_the_lost_lock_of_a_running_job_gives_a_warning_only_if_it_has_expired(lines, has_expired):
+    async def story(world: QueueWorld) -> None:
+        worker = WorkerProgram(world)
+        await SenderProgram(world).send(world.job(duration_s=3 * LOCK_S))
+        await world.until(lambda: worker.running)
+        with world.disturbed():
+            if has_expired:
+                worker.process.pause()
+                await asyncio.sleep(LOCK_S + 1)
+                worker.process.resume()
+            else:
+                await world.shut_down(world.machines[0])
+                await world.heal()
+            await asyncio.sleep(LOCK_S)
+
+    assert QueueWorld(Setup()).play(story) == []
+    assert any("lost their locks" in each for each in lines["worker"]) == has_expired
 
 
 @pytest.mark.long

@@ -9,7 +9,8 @@ import trustme
 import minikafka
 from minikafka import AdminClient
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
-from minikafka.transport.connector import PLAINTEXT
+from minikafka.transport.connector import PLAINTEXT, Connector
+from minikafka.transport.login import Login
 
 from ..certificates import identity
 from .scripted_broker import API_VERSIONS, HANG_UP, ScriptedBroker
@@ -132,3 +133,8 @@ async def test_a_renewal_that_ends_the_lifetime_keeps_the_order_of_requests(shar
     await asyncio.wait(answers)  # Unlike `await`, it also waits for the callbacks.
     connection.abort("the test has ended")
     assert order == ["first", "second"]
+
+
+def test_the_principal_is_known_for_a_password_but_not_for_a_token():
+    assert Connector(login=Login("PLAIN", "alice", PASSWORD)).principal == "User:alice"
+    assert Connector(login=Login("OAUTHBEARER", token_provider=lambda: "token")).principal is None

@@ -22,7 +22,7 @@ from minikafka.protocol.api.api_versions import ApiVersionsResponse, FinalizedFe
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
-from ...transport.scripted_broker import API_VERSIONS, METADATA, SILENCE, ScriptedBroker
+from ...transport.scripted_broker import API_VERSIONS, HANG_UP, METADATA, SILENCE, ScriptedBroker
 from ...waiting import until
 from ..cluster import Cluster
 
@@ -55,6 +55,18 @@ async def test_start_finds_the_running_bootstrap_server(scripted):
 async def test_start_fails_at_once_without_a_listening_server():
     with pytest.raises(CannotConnect, match=r"127.0.0.1:1"):
         await network_of(NOBODY).start()
+
+
+async def test_an_attempt_to_connect_that_fails_after_the_close_raises_its_own_error(scripted):
+    network = network_of(address_of(scripted))
+
+    async def close_and_hang_up(_):
+        await network.close()
+        return HANG_UP
+
+    scripted.handlers[API_VERSIONS] = close_and_hang_up
+    with pytest.raises(CannotConnect):
+        await network.start()
 
 
 @pytest.mark.parametrize("silent", [API_VERSIONS, METADATA])

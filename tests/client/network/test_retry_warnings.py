@@ -8,6 +8,7 @@ from minikafka import CannotConnect, ErrorCode, KafkaError, KafkaTimeout
 from minikafka.client.network.retry_warnings import (
     FORGET_AFTER_MS,
     GRACE_MS,
+    LOG_EVERY_MS,
     MAX_PROBLEMS,
     RetryWarnings,
 )
@@ -157,3 +158,11 @@ def test_more_problems_than_the_table_holds_are_still_logged():
     steps = [failing(DENIED, f"t-{number}") for number in range(2 * MAX_PROBLEMS)]
     assert logged_at(warnings, range(3), *steps) == [1]
     assert logged_at(warnings, range(100, 103), failing(DENIED, "new-0")) == [101]
+
+
+def test_past_warnings_do_not_pile_up_in_memory():
+    warnings, sizes = RetryWarnings(), set()
+    for number in range(3):
+        assert failing(BROKEN, f"t-{number}", client=number)(warnings, number * LOG_EVERY_MS)
+        sizes.add(len(warnings._quiet_until_ms))
+    assert len(sizes) == 1
