@@ -30,6 +30,7 @@ ARCHIVES = effort.variants(
     (f"{release}/{name}" for release, each in MANIFESTS.items() for name in each["archives"]),
     "1618d42/lone-killed",
     "3f07961/lone-clean",
+    "6793a972/cluster-clean",
     "5c02705c/cluster-clean",
 )
 

@@ -18,11 +18,11 @@ from minikafka.tasks.sqlalchemy import Outbox
 from minikafka.tasks.worker.scheduler import Scheduler
 from minikafka.testing import Queues
 
+from .. import effort
 from .test_queues import NODES, cluster_of
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("archive", NODES)
+@pytest.mark.parametrize("archive", effort.variants(NODES, "tasks-lone"))
 def test_each_unfinished_job_runs_and_the_missed_tick_is_sent(archive, tmp_path):
     engine = create_engine(f"sqlite:///{tmp_path}/database/app.db", poolclass=NullPool)
     queue, attempts = Queue("chores", partitions=2, outbox=Outbox(engine, MetaData())), []

@@ -72,7 +72,9 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_new_groups(rele
 
 @pytest.mark.parametrize(
     "release",
-    effort.variants([each for each in RELEASES if each != WITHOUT_TRANSACTIONS], LATEST),
+    effort.variants(
+        [each for each in RELEASES if each != WITHOUT_TRANSACTIONS], WITHOUT_PAUSES, LATEST
+    ),
     indirect=True,
 )
 def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path):
