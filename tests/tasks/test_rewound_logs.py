@@ -4,13 +4,15 @@ import asyncio
 import shutil
 import signal
 from contextlib import closing
+from unittest import mock
 
 import pytest
 
 from minikafka import AdminClient
 from minikafka.client.copies import CopyProducer, ensure_for
-from minikafka.tasks import Job, Queue
+from minikafka.tasks import Job, Queue, QueueWorker
 from minikafka.tasks.sending import close_senders, queue_topic
+from minikafka.tasks.worker.upkeep import Upkeep
 from minikafka.testing import Broker
 
 from ..waiting import DEADLINE_S
@@ -97,3 +99,39 @@ async def test_a_sender_creates_its_topic_again_if_it_has_missed_it_while_idle(b
                 network.request_refresh()
                 await asyncio.sleep(0.01)
         assert (await producer.send_and_wait("mail", b"new")).offset == 0
+
+
+@pytest.mark.xfail(
+    raises=AssertionError, strict=True, reason="the commits of a worker have no leader epoch"
+)
+@pytest.mark.parametrize("deletes_first", [False, True])
+async def test_a_commit_skips_no_job_that_has_the_offset_of_a_lost_one(
+    broker, name, monkeypatch, deletes_first
+):
+    """With `--flush os`, a power failure can keep the group's commit and lose the jobs below it."""
+    queue = Queue(name, share=False, partitions=1, bootstrap_servers=broker.bootstrap_servers)
+    calls: list[str] = []
+    note = queue.task(calls.append, name="note")
+
+    async def work_until(text: str) -> None:
+        async with asyncio.timeout(DEADLINE_S), QueueWorker(queue) as worker:
+            await worker.run(until=lambda each: text in calls and not each.in_flight)
+
+    await note.aenqueue("old")
+    with monkeypatch.context() as patch:
+        patch.setattr(Upkeep, "delete_finished", mock.AsyncMock())
+        await work_until("old")
+    broker.kill()
+    [segment] = broker.data_dir.glob(f"{queue.names.topic}-0/*.log")
+    segment.write_bytes(b"")
+    for file in ("last-run", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"):
+        (broker.data_dir / file).unlink(missing_ok=True)
+    await asyncio.to_thread(broker.start)
+    for text in ("new", "last"):
+        await note.aenqueue(text)
+    if deletes_first:
+        async with QueueWorker(queue):
+            pass  # It deletes the finished jobs when it closes, without having fetched any.
+    await work_until("last")
+    await asyncio.to_thread(close_senders, queue.cluster)
+    assert sorted(calls) == ["last", "new", "old"]
