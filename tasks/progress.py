@@ -1,11 +1,14 @@
 """Finds out which jobs of a queue are finished, in a consumer group or a share group."""
 
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from ..client.admin import AdminClient
 from ..client.administration.positions import find_group, is_share_group
-from ..client.network.requests import EARLIEST, LATEST
+from ..client.group.offsets import CommittedOffsets, OffsetAndMetadata
+from ..client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp, epoch_end_offsets
 from ..client.work.partitions.finished import decode
+from ..protocol.primitives import NO_EPOCH
 from ..protocol.topic_partition import TopicPartition
 
 
@@ -64,10 +67,9 @@ async def progress_in(
     else:
         commits = await admin.list_group_offsets(group_id, names)
         ends = await admin.list_offsets(dict.fromkeys(names, LATEST))
-        for name, commit in commits.items():
-            if commit.offset <= ends[name].offset:  # Otherwise the log has lost its records.
-                finished = decode(commit, group_id, name.partition)
-                starts[name] = commit.offset, 0 if finished is None else finished.size
+        for name, commit in (await without_lost(admin, commits, ends)).items():
+            finished = decode(commit, group_id, name.partition)
+            starts[name] = commit.offset, 0 if finished is None else finished.size
 
     def progress(name: TopicPartition) -> Progress:
         first, end = firsts[name].offset, ends[name].offset
@@ -77,3 +79,25 @@ async def progress_in(
         return Progress(first, min(start, end), end, max(count, 0))
 
     return {name: progress(name) for name in names}
+
+
+async def without_lost(
+    admin: AdminClient, commits: CommittedOffsets, ends: Mapping[TopicPartition, OffsetAndTimestamp]
+) -> CommittedOffsets:
+    """Return what still holds of these commits if the logs have lost records; raises KafkaError.
+
+    New jobs may have the offsets of lost ones. So a commit counts only up to the end of its leader
+    epoch (KIP-320). It is left out if the leader does not know that epoch, or if it is still beyond
+    the log. `ends` are the LATEST offsets, listed after the commits.
+    """
+    earlier = {
+        name: commit.leader_epoch
+        for name, commit in commits.items()
+        if commit.leader_epoch not in (NO_EPOCH, ends[name].leader_epoch)
+    }
+    network, timeout_ms = admin._require_running(), admin._timeout_ms  # pyright: ignore[reportPrivateUsage]
+    found = dict(commits)
+    for name, end in (await epoch_end_offsets(network, earlier, timeout_ms)).items():
+        if end < commits[name].offset:
+            found[name] = OffsetAndMetadata(end)
+    return {name: each for name, each in found.items() if 0 <= each.offset <= ends[name].offset}

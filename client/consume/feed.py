@@ -130,14 +130,27 @@ class PartitionFeed(Feed):
         self._subscription.interrupt()
         self._require_running().fetcher.wake()
 
+    def seek(self, partition: TopicPartition, offset: int, epoch: int) -> None:
+        """Continue at an offset that was read in this leader epoch, after a check for truncation.
+
+        `Consumer.seek` would continue there even if the log has other records now (KIP-320).
+        """
+        self._subscription.seek(partition, offset, epoch)
+        if (running := self._running()) is not None:
+            running.fetcher.wake()
+
+    def epoch_at(self, partition: TopicPartition) -> int:
+        """Return the leader epoch of the position; NO_EPOCH if it is unknown."""
+        return self._subscription.state(partition).position_epoch
+
     def topic_id_at(self, partition: TopicPartition) -> bytes:
         """Return the id of the topic to which the position belongs; zeros if it is unknown."""
         return self._subscription.state(partition).topic_id
 
-    def keep_start(self, partition: TopicPartition, offset: int) -> None:
+    def keep_start(self, partition: TopicPartition, start: OffsetAndMetadata) -> None:
         """Start at this offset if the partition returns while the group has none for it."""
         if (state := self._subscription.partitions.get(partition)) is not None:
-            self._require_running().fetcher.positions.starts[partition] = state.topic_id, offset
+            self._require_running().fetcher.positions.starts[partition] = state.topic_id, start
 
     def start_of(self, partition: TopicPartition) -> OffsetAndMetadata | None:
         """Return the commit at which reading has started; None after a seek."""

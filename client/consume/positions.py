@@ -82,7 +82,7 @@ class Positions:
         """The member whose epoch the coordinator checks before it returns offsets (KIP-848)."""
         self.replaced: set[PartitionState] = set()
         """The partitions whose positions belong to an earlier topic with the same name."""
-        self.starts: dict[TopicPartition, tuple[bytes, int]] = {}
+        self.starts: dict[TopicPartition, tuple[bytes, OffsetAndMetadata]] = {}
         """Topic id and offset to use once in place of auto_offset_reset."""
         self.on_skipped: Callable[[int], None] | None = None
         """Gets the number of offsets that a partition has skipped, because they were deleted."""
@@ -272,13 +272,13 @@ class Positions:
             if state.seeks != seeks:
                 continue
             committed = found.get(state.name)
-            topic_id, start = self.starts.pop(state.name, (None, 0))
+            topic_id, start = self.starts.pop(state.name, (None, OffsetAndMetadata(0)))
             if committed is not None:
                 state.set_position(committed.offset, committed.leader_epoch)
                 state.committed, state.start = committed.offset, committed
             elif topic_id == state.topic_id:
-                state.set_position(start)
-                state.start = OffsetAndMetadata(start)
+                state.set_position(start.offset, start.leader_epoch)
+                state.start = start
             else:
                 self._start_without_commit(state)
 

@@ -91,11 +91,11 @@ class Subscription:
         """Make a task that is handing out a batch stop and check for changes."""
         self.epoch += 1
 
-    def seek(self, name: TopicPartition, offset: int) -> None:
+    def seek(self, name: TopicPartition, offset: int, epoch: int = NO_EPOCH) -> None:
         """Set the position; raises ValueError for a partition that is not assigned."""
         if offset < 0:
             raise ValueError(f"offset {offset} is negative: use seek_to_beginning or seek_to_end")
-        self.state(name).set_position(offset)
+        self.state(name).set_position(offset, epoch)
         self.epoch += 1
 
     def pause(self, names: Iterable[TopicPartition]) -> None:

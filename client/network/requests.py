@@ -1,10 +1,10 @@
 """Requests that are sent again until they succeed, fail for good or time out.
 
-    query            to any node, or to a given one; only reads
-    change           to the controller; changes the cluster
-    query_leaders    to the leaders of partitions, together
-    list_offsets     an example of the last: offsets by timestamp
-    log_end_offset   another one: the end of a log, above the high watermark
+    query               to any node, or to a given one; only reads
+    change              to the controller; changes the cluster
+    query_leaders       to the leaders of partitions, together
+    list_offsets        an example of the last: offsets by timestamp
+    epoch_end_offsets   another one: where leader epochs end
 
 A query is sent again after every retriable error. A change is sent again only if the node was not
 the controller: after a broken connection, the controller may already have made it.
@@ -30,6 +30,7 @@ from ...protocol.api.offset_for_leader_epoch import (
     OffsetForLeaderEpochResponse,
 )
 from ...protocol.errors import KafkaError
+from ...protocol.primitives import NO_EPOCH
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import KafkaTimeout, last_error, reason_of
@@ -40,6 +41,8 @@ from .reactions import ADMIN, ADMIN_CHANGE, LIST_OFFSETS, OFFSET_FOR_LEADER_EPOC
 EARLIEST: Final = EARLIEST_TIMESTAMP
 LATEST: Final = LATEST_TIMESTAMP
 NO_OFFSET: Final = -1
+PRESENT_EPOCH: Final = -2
+"""Stands for the epoch of the present leader; it is never sent."""
 
 T = TypeVar("T")
 SendChange = Callable[[Connection, int], Awaitable[list[Outcome]]]
@@ -163,31 +166,46 @@ def _list_offsets_request(
     )
 
 
-async def log_end_offset(network: Network, name: TopicPartition, timeout_ms: int) -> int:
-    """Return the end of the leader's log, with the records that still wait for a follower.
+async def epoch_end_offsets(
+    network: Network, epochs: Mapping[TopicPartition, int], timeout_ms: int
+) -> dict[TopicPartition, int]:
+    """Return the offset at which each leader epoch ends in the leader's log (KIP-320).
 
-    ListOffsets tells a client only the high watermark. But the present leader epoch ends where the
-    log does (KIP-320). Returns NO_OFFSET without leader epochs; raises as `list_offsets` does.
+    PRESENT_EPOCH ends where the log does, with the records that still wait for a follower. The
+    offset is NO_OFFSET if the leader does not know the epoch. Raises as `list_offsets` does.
     """
 
-    async def query_leader(leader: int, _: object, left_ms: int) -> PartitionResults[int]:
-        known = network.metadata.partition(*name)
-        epoch = -1 if known is None else known.leader_epoch
-        wanted = OffsetForLeaderEpochRequestPartition(
-            partition=name.partition, current_leader_epoch=epoch, leader_epoch=epoch
-        )
-        topic = OffsetForLeaderEpochRequestTopic(topic=name.topic, partitions=[wanted])
-        request = OffsetForLeaderEpochRequest(replica_id=-1, topics=[topic])
+    async def query_leader(
+        leader: int, part: dict[TopicPartition, int], left_ms: int
+    ) -> PartitionResults[int]:
+        request = _epoch_request(network, part)
         response = await network.request(request, OffsetForLeaderEpochResponse, left_ms, leader)
         results = (
-            (name, each.error_code, each.end_offset)
+            (TopicPartition(topic.topic, each.partition), each.error_code, each.end_offset)
             for topic in response.topics
             for each in topic.partitions
         )
         return partition_results(results, OFFSET_FOR_LEADER_EPOCH)
 
-    ends = await query_leaders(network, "OffsetForLeaderEpoch", {name: 0}, timeout_ms, query_leader)
-    return ends[name]
+    return await query_leaders(network, "OffsetForLeaderEpoch", epochs, timeout_ms, query_leader)
+
+
+def _epoch_request(
+    network: Network, epochs: Mapping[TopicPartition, int]
+) -> OffsetForLeaderEpochRequest:
+    topics: dict[str, OffsetForLeaderEpochRequestTopic] = {}
+    for (name, index), epoch in epochs.items():
+        known = network.metadata.partition(name, index)
+        present = NO_EPOCH if known is None else known.leader_epoch
+        topic = topics.setdefault(name, OffsetForLeaderEpochRequestTopic(topic=name, partitions=[]))
+        topic.partitions.append(
+            OffsetForLeaderEpochRequestPartition(
+                partition=index,
+                current_leader_epoch=present,
+                leader_epoch=present if epoch == PRESENT_EPOCH else epoch,
+            )
+        )
+    return OffsetForLeaderEpochRequest(replica_id=-1, topics=list(topics.values()))
 
 
 async def query_leaders(

@@ -14,6 +14,7 @@ from ...client.administration.permissions import DENIED, denied_operations
 from ...client.administration.remedy import Remedy
 from ...client.administration.side_topics import look_up
 from ...client.delay.steps import CHANNEL, STEP_COUNT
+from ...client.network.requests import LATEST
 from ...client.reading import Reader, read_last, read_range
 from ...client.record import ConsumerRecord
 from ...client.work.dead_letters.resend_log import ResendLog
@@ -26,7 +27,7 @@ from ...protocol.topic_partition import TopicPartition
 from ..formats.hook_log import Checkpoint, parse_checkpoint
 from ..formats.instructions import Instructions
 from ..formats.names import owned_by, queue_name
-from ..progress import GroupKind, group_kind, progress_of
+from ..progress import GroupKind, group_kind, progress_of, without_lost
 from .admin import QueueAdmin, Topics
 from .search import state_of
 
@@ -215,9 +216,12 @@ class StoredQueue(QueueAdmin):
         """
         topic = self.topics[self.owned.delayed]
         steps = [e for e in self.offsets if e.topic == topic.name and e.partition < STEP_COUNT]
-        for name, commit in (await self.list_group_offsets(topic.name, steps)).items():
+        commits = await self.list_group_offsets(topic.name, steps)
+        own = {name: e for name, e in commits.items() if e.metadata in ("", topic.id.hex())}
+        ends = await self.list_offsets(dict.fromkeys(own, LATEST))
+        for name, commit in (await without_lost(self, own, ends)).items():
             offsets = self.offsets[name]
-            if commit.metadata in ("", topic.id.hex()) and commit.offset <= offsets.stop:
+            if commit.offset <= offsets.stop:
                 self.offsets[name] = range(max(offsets.start, commit.offset), offsets.stop)
 
     async def _channel(self) -> Instructions:

@@ -1668,8 +1668,8 @@ MUTATIONS = (
     _mutation(
         "store first: a transaction commits a record whose dead letter has failed",
         "client/work/partitions/transactions.py",
-        "        for work in (letter.work for letter in reversed(letters)):\n",
-        "        parts[:] = [[]]\n        for work in ():\n",
+        "        for name, work in firsts.items():\n",
+        "        parts[:] = [[]]\n        for name, work in ():\n",
         "tests/client/test_worker_failures.py"
         "::test_a_dead_letter_that_cannot_be_written_holds_back_the_commit",
     ),

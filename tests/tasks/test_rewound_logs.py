@@ -15,6 +15,7 @@ from minikafka.tasks.sending import close_senders, queue_topic
 from minikafka.tasks.worker.upkeep import Upkeep
 from minikafka.testing import Broker
 
+from ..power_failure import lose_records
 from ..waiting import DEADLINE_S
 from .worker_processes import WorkerProcesses
 
@@ -101,9 +102,6 @@ async def test_a_sender_creates_its_topic_again_if_it_has_missed_it_while_idle(b
         assert (await producer.send_and_wait("mail", b"new")).offset == 0
 
 
-@pytest.mark.xfail(
-    raises=AssertionError, strict=True, reason="the commits of a worker have no leader epoch"
-)
 @pytest.mark.parametrize("deletes_first", [False, True])
 async def test_a_commit_skips_no_job_that_has_the_offset_of_a_lost_one(
     broker, name, monkeypatch, deletes_first
@@ -121,12 +119,7 @@ async def test_a_commit_skips_no_job_that_has_the_offset_of_a_lost_one(
     with monkeypatch.context() as patch:
         patch.setattr(Upkeep, "delete_finished", mock.AsyncMock())
         await work_until("old")
-    broker.kill()
-    [segment] = broker.data_dir.glob(f"{queue.names.topic}-0/*.log")
-    segment.write_bytes(b"")
-    for file in ("last-run", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"):
-        (broker.data_dir / file).unlink(missing_ok=True)
-    await asyncio.to_thread(broker.start)
+    await asyncio.to_thread(lose_records, broker, queue.names.topic)
     for text in ("new", "last"):
         await note.aenqueue(text)
     if deletes_first:

@@ -26,11 +26,10 @@ from ....protocol.errors import ErrorCode, KafkaError
 from ....protocol.topic_partition import TopicPartition
 from ...consume.commits import COMMIT_ALL_MS
 from ...consumer import Consumer
-from ...group.offsets import OffsetAndMetadata
 from ...network.retry_log import is_cluster_lost
 from ...network.retry_warnings import is_unavailability
 from .finished import encode
-from .ledger import WorkLedger
+from .ledger import Commits, WorkLedger
 
 log = logging.getLogger(__name__)
 
@@ -144,21 +143,21 @@ class WorkCommits:
         offsets = self._changed()
         await self._commit({name: offsets[name] for name in names if name in offsets})
 
-    def _changed(self) -> dict[TopicPartition, int]:
+    def _changed(self) -> Commits:
         return self._ledger.changed()
 
-    async def _commit(self, offsets: dict[TopicPartition, int]) -> None:
+    async def _commit(self, offsets: Commits) -> None:
         group_id = self._consumer.group_id
         if group_id is None or not offsets:
             return
         finished = {name: self._ledger.partitions[name].finished for name in offsets}
         texts = {
             name: text
-            for name, offset in offsets.items()
-            if (text := encode(finished[name], offset, group_id, name.partition))
+            for name, commit in offsets.items()
+            if (text := encode(finished[name], commit.offset, group_id, name.partition))
             and len(text) <= self._max_metadata_bytes
         }
-        listed = {name: OffsetAndMetadata(offsets[name], text) for name, text in texts.items()}
+        listed = {name: offsets[name]._replace(metadata=text) for name, text in texts.items()}
         try:
             await self._consumer.commit(offsets | listed)
         except KafkaError as error:

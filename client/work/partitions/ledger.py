@@ -26,14 +26,18 @@ Records beyond `committable` that are done are skipped when they are read again,
 after `hand_back` or by the next one after a commit (see finished). A seek back undoes that.
 So are those that were done but not committed when the worker lost the partition, or since then, if
 the partition returns with the same topic id and committed offset.
+
+A new leader may have lost records, and have others at their offsets. So each commit has the leader
+epoch in which its offset was read. With it, the next reader notices the loss (KIP-320).
 """
 
 from collections import Counter, deque
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
+from ....protocol.primitives import NO_EPOCH
 from ....protocol.topic_partition import TopicPartition
-from ...record import ConsumerRecord, ProducerRecord
+from ...record import ConsumerRecord, OffsetAndMetadata, ProducerRecord
 from ..in_flight import InFlight, Work
 from .finished import NO_TOPIC_ID, Finished, ReadRecords, union
 
@@ -46,6 +50,9 @@ MAX_OUTPUTS: Final = 100_000
 With `exactly_once`, results wait in memory for a commit, which may be slow or fail.
 """
 
+Commits = dict[TopicPartition, OffsetAndMetadata]
+"""Offsets to commit, with their leader epochs and without metadata."""
+
 
 class PartitionWork:
     """The records of one partition that a worker has fetched and not yet completed."""
@@ -53,6 +60,7 @@ class PartitionWork:
     __slots__ = (
         "committed",
         "committed_finished",
+        "epoch",
         "name",
         "next_offset",
         "outputs",
@@ -61,16 +69,24 @@ class PartitionWork:
         "unfinished",
     )
 
-    def __init__(self, name: TopicPartition, offset: int, finished: Finished | None = None) -> None:
+    def __init__(
+        self,
+        name: TopicPartition,
+        offset: int,
+        finished: Finished | None = None,
+        epoch: int = NO_EPOCH,
+    ) -> None:
         """Start to track a worker's progress in a partition, from the record at `offset`."""
         self.name = name
         self.next_offset = offset
         """The next record to admit. Every record below is done or in `unfinished`."""
-        self.committed: int | None = None
-        """The last offset that this worker has committed; None before its first commit."""
+        self.epoch = epoch
+        """A leader epoch whose log had all the records below `next_offset`; NO_EPOCH if unknown."""
+        self.committed: OffsetAndMetadata | None = None
+        """The last commit of this worker; None before its first one."""
         self.committed_finished = finished
         """The records beyond the offset that the last commit, of any worker, lists as finished."""
-        self.start = offset
+        self.start = OffsetAndMetadata(offset, leader_epoch=epoch)
         self.read = ReadRecords(finished)
         self.unfinished: dict[int, OffsetWork] = {}
         self.outputs: dict[int, Output] = {}
@@ -80,6 +96,11 @@ class PartitionWork:
     def committable(self) -> int:
         """Return the offset of the first record that is not done, including those handed back."""
         return min(self.next_offset, min(self.unfinished, default=self.next_offset))
+
+    @property
+    def commit(self) -> OffsetAndMetadata:
+        """Return `committable` with its leader epoch."""
+        return OffsetAndMetadata(self.committable, leader_epoch=self.epoch)
 
     @property
     def finished(self) -> Finished | None:
@@ -97,7 +118,7 @@ class PartitionWork:
 
         That holds unless another worker commits.
         """
-        return self.start if self.committed is None else self.committed
+        return (self.committed or self.start).offset
 
     @property
     def uncommitted(self) -> int:
@@ -112,8 +133,9 @@ class PartitionWork:
         This does nothing if the topic was replaced, or the group's offset has changed since then.
         """
         was_reset = former.committed_finished is not None and self.committed_finished is None
-        if (former.read.topic_id, former.stored_offset) == (topic_id, self.start) and not was_reset:
-            own = former.read.finished(self.start, ())
+        start = self.start.offset
+        if (former.read.topic_id, former.stored_offset) == (topic_id, start) and not was_reset:
+            own = former.read.finished(start, ())
             self.read = ReadRecords(union(own, self.committed_finished))
 
 
@@ -147,6 +169,14 @@ class Output(NamedTuple):
     records: list[ProducerRecord]
     is_dead_letter: bool = False
     """If True, `records` are versions of one dead letter, and only the first is written."""
+
+    def belongs_to(self, commit: OffsetAndMetadata) -> bool:
+        """Return whether a commit in the record's partition marks the record as done.
+
+        A record of a later epoch has replaced a lost one, since the commit was begun.
+        """
+        record, epoch = self.work.record, commit.leader_epoch
+        return record.offset < commit.offset and (epoch == NO_EPOCH or record.leader_epoch <= epoch)
 
 
 class WorkLedger(InFlight[OffsetWork]):
@@ -192,28 +222,32 @@ class WorkLedger(InFlight[OffsetWork]):
         offset: int,
         finished: Finished | None = None,
         topic_id: bytes | None = None,
+        epoch: int = NO_EPOCH,
     ) -> None:
         """Start to track a partition at `offset`, so that this offset is committed at once.
 
         Without a committed offset, the next worker would apply auto_offset_reset again, and with
         "latest" skip the records that arrive in between. `finished` is from the commit there.
-        With the `topic_id` of that commit, the records of an earlier assignment count too.
+        With the `topic_id` of that commit, the records of an earlier assignment count too. `epoch`
+        is the leader epoch of the offset.
         """
         if name not in self.partitions:
             kept = finished if self._skips_finished else None
-            self.partitions[name] = PartitionWork(name, offset, kept)
+            self.partitions[name] = PartitionWork(name, offset, kept, epoch)
             if (former := self.former.pop(name, None)) is not None and topic_id is not None:
                 self.partitions[name].inherit(former, topic_id)
 
-    def advance(self, name: TopicPartition, position: int) -> None:
+    def advance(self, name: TopicPartition, position: int, epoch: int = NO_EPOCH) -> None:
         """Let commits include the offsets without records below the consumer's position.
 
         A transaction marker has such an offset. When retention has deleted it, a worker that starts
         there would apply auto_offset_reset. All records below the position must have been admitted.
+        `epoch` is the leader epoch of the position.
         """
-        self.open(name, position)
+        self.open(name, position, epoch=epoch)
         partition = self.partitions[name]
-        partition.next_offset = max(partition.next_offset, position)
+        if position > partition.next_offset:
+            partition.next_offset, partition.epoch = position, epoch
 
     def admit(
         self,
@@ -232,7 +266,7 @@ class WorkLedger(InFlight[OffsetWork]):
         partition = self.partitions[name]
         if records[0].offset < partition.next_offset or not self._skips_finished:
             partition.read.forget_from(records[0].offset)  # after a seek back or a truncation
-        partition.next_offset = records[0].offset
+        partition.next_offset, partition.epoch = records[0].offset, records[-1].leader_epoch
         unfinished, orphans = partition.unfinished, self._orphans
         try:
             for record in partition.read.read(records, topic_id):
@@ -285,47 +319,44 @@ class WorkLedger(InFlight[OffsetWork]):
             partition.read.finish(work.record, work.topic_id)
         self.done(work)
 
-    def committable(self) -> dict[TopicPartition, int]:
-        """Return the offsets to commit, for partitions where they have changed."""
+    def committable(self) -> Commits:
+        """Return the offsets to commit, for partitions where they or their epochs have changed."""
         return {
-            partition.name: offset
+            partition.name: commit
             for partition in self.partitions.values()
-            if (offset := partition.committable) != partition.committed
+            if (commit := partition.commit) != partition.committed
         }
 
-    def changed(self) -> dict[TopicPartition, int]:
+    def changed(self) -> Commits:
         """Return the offsets to commit, if they or the finished records beyond them changed."""
         return self.committable() | {
-            name: partition.committable
+            name: partition.commit
             for name, partition in self.partitions.items()
             if partition.finished != partition.committed_finished
         }
 
-    def committed_positions(
-        self, positions: Mapping[TopicPartition, int]
-    ) -> dict[TopicPartition, int]:
+    def committed_positions(self, positions: Mapping[TopicPartition, int]) -> Commits:
         """Return those of the consumer's positions that this worker has committed."""
         return {
-            name: position
+            name: partition.commit
             for name, position in positions.items()
             if (partition := self.partitions.get(name)) is not None
-            and partition.committed == partition.committable == position
+            and partition.committed == partition.commit
+            and partition.committable == position
         }
 
     def committed(
-        self,
-        offsets: dict[TopicPartition, int],
-        finished: Mapping[TopicPartition, Finished | None] | None = None,
+        self, offsets: Commits, finished: Mapping[TopicPartition, Finished | None] | None = None
     ) -> None:
         """Note a successful commit of `offsets`, whose metadata listed the `finished` records."""
-        for name, offset in offsets.items():
+        for name, commit in offsets.items():
             partition = self.partitions.get(name)
             if partition is not None:
-                partition.committed = offset
+                partition.committed = commit
                 partition.committed_finished = finished.get(name) if finished else None
-                partition.read.forget_below(min(offset, partition.committable))
-                for done in [each for each in partition.outputs if each < offset]:
-                    del partition.outputs[done]
+                partition.read.forget_below(min(commit.offset, partition.committable))
+                outputs = partition.outputs.items()
+                partition.outputs = {o: each for o, each in outputs if not each.belongs_to(commit)}
 
     def keep(self, work: OffsetWork, records: list[ProducerRecord], is_dead_letter: bool) -> Output:
         """Keep the records to write for `work` until its offset is committed (`exactly_once`).
@@ -335,13 +366,13 @@ class WorkLedger(InFlight[OffsetWork]):
         output = work.partition.outputs[work.record.offset] = Output(work, records, is_dead_letter)
         return output
 
-    def outputs(self, offsets: dict[TopicPartition, int]) -> list[Output]:
+    def outputs(self, offsets: Commits) -> list[Output]:
         """Return the outputs to write before these offsets are committed, in order."""
         return [
             output
-            for name, end_offset in offsets.items()
-            for offset, output in sorted(self.partitions[name].outputs.items())
-            if offset < end_offset and output.records
+            for name, commit in offsets.items()
+            for _, output in sorted(self.partitions[name].outputs.items())
+            if output.belongs_to(commit) and output.records
         ]
 
     def limits(self, assigned: Collection[TopicPartition]) -> dict[TopicPartition, int]:

@@ -161,7 +161,7 @@ class PartitionSource:
         if replaced := self.feed.replaced():
             self._leave_deleted(replaced)
         if now_s >= self._commit_at_s:
-            self._note_positions(ledger.advance)
+            self._note_positions(advances=True)
             self._commit_if_due(now_s)
         if now_s >= self._hand_over_at_s:
             self._hand_over(now_s)
@@ -182,7 +182,7 @@ class PartitionSource:
     async def end_run(self) -> None:
         """Wait for all running handlers, then commit the finished records."""
         if self._is_turn_complete:
-            self._note_positions(self._ledger.advance)
+            self._note_positions(advances=True)
         names = self._consumer.assignment() | self._ledger.partitions.keys()
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + self._stop_timeout_s
@@ -237,7 +237,7 @@ class PartitionSource:
         This comes before the next handler, which may block the event loop and lose them again.
         """
         names, self._returned = self._returned, set()
-        self._note_positions(self._ledger.open)
+        self._note_positions()
         async with self.dispatcher.waits.until(asyncio.get_running_loop().time() + RETURN_COMMIT_S):
             await self._commits.finish(names)
 
@@ -254,16 +254,17 @@ class PartitionSource:
             self._commits.begin()
             self._commit_at_s = now_s + self._commit_interval_s
 
-    def _note_positions(self, note: Callable[[TopicPartition, int], None]) -> None:
-        """Pass the consumer's positions to `open` or `advance` of the ledger.
+    def _note_positions(self, *, advances: bool = False) -> None:
+        """Track all partitions that have a position; with `advances`, let commits reach it.
 
-        `advance` may follow only a complete turn. If an exception such as SystemExit ends a turn,
-        the consumer may have passed records that the ledger did not get.
+        That may follow only a complete turn. If an exception such as SystemExit ends a turn, the
+        consumer may have passed records that the ledger did not get.
         """
         if not self._is_rebalancing:
             for name, position in self._consumer.positions().items():
                 self._open(name, position)
-                note(name, position)
+                if advances:
+                    self._ledger.advance(name, position, self.feed.epoch_at(name))
 
     def _open(self, name: TopicPartition, offset: int) -> None:
         """Start to track a partition, with the finished records that its last commit lists."""
@@ -271,10 +272,11 @@ class PartitionSource:
             return
         group_id, commit = self._consumer.group_id, self.feed.start_of(name)
         if group_id is None or commit is None:
-            self._ledger.open(name, offset)
+            self._ledger.open(name, offset, epoch=self.feed.epoch_at(name))
         else:
             finished = decode(commit, group_id, name.partition)
-            self._ledger.open(name, commit.offset, finished, self.feed.topic_id_at(name))
+            topic_id = self.feed.topic_id_at(name)
+            self._ledger.open(name, commit.offset, finished, topic_id, commit.leader_epoch)
 
     def _limit_consumer(self) -> None:
         """Let the consumer return only as many records of each partition as there is room for."""
@@ -330,13 +332,13 @@ class PartitionSource:
         assigned = self._consumer.assignment()
         for name, offset in self._ledger.hand_back(names).items():
             if name in assigned:
-                self._consumer.seek(name, offset)
+                self.feed.seek(name, offset, self._ledger.partitions[name].epoch)
         self.dispatcher.count_in_flight()
 
     async def _drain(self, names: Collection[TopicPartition], *, is_stop: bool = False) -> None:
         """Start no more records of these partitions, and wait for their running handlers."""
         ledger = self._ledger
-        self._note_positions(ledger.open)
+        self._note_positions()
         self._take_back(names)
         loop = asyncio.get_running_loop()
         retire_at_s = loop.time() + RETIRE_AFTER_S

@@ -41,7 +41,7 @@ from ...record import ProducerRecord
 from ..dead_letters.letter import is_pointer
 from ..dead_letters.writing import LetterWriter
 from .commits import ABORT_S, WorkCommits
-from .ledger import Output, WorkLedger
+from .ledger import Commits, Output, WorkLedger
 
 log = logging.getLogger(__name__)
 
@@ -107,7 +107,7 @@ class WorkTransactions(WorkCommits):
         self._random = random
         self._letters = letters
         self._producer = producer or self._new_producer()
-        self._in_doubt: dict[TopicPartition, int] | None = None
+        self._in_doubt: Commits | None = None
         """The offsets of a transaction that may or may not be committed."""
 
     async def start(self) -> None:
@@ -137,7 +137,7 @@ class WorkTransactions(WorkCommits):
     def _end_background(self) -> None:
         """Do not cancel the background commit, or its output would have to be written again."""
 
-    def _changed(self) -> dict[TopicPartition, int]:
+    def _changed(self) -> Commits:
         """Return only the offsets that have advanced.
 
         Records beyond them do not count as finished, because their output is not written yet.
@@ -154,7 +154,7 @@ class WorkTransactions(WorkCommits):
             max_request_bytes=MAX_RECORD_BYTES,
         )
 
-    async def _commit(self, offsets: dict[TopicPartition, int]) -> None:
+    async def _commit(self, offsets: Commits) -> None:
         try:
             try:
                 await self._try_to_commit(offsets)
@@ -171,7 +171,7 @@ class WorkTransactions(WorkCommits):
                 self._feed.request_refresh()
             self._failed(error)
 
-    async def _try_to_commit(self, offsets: dict[TopicPartition, int]) -> None:
+    async def _try_to_commit(self, offsets: Commits) -> None:
         if self._is_own:
             await self._producer.start()  # A new producer may not be running yet.
         if self._in_doubt is not None:
@@ -182,7 +182,7 @@ class WorkTransactions(WorkCommits):
         if offsets:
             await self._write(offsets)
 
-    async def _write(self, offsets: dict[TopicPartition, int]) -> None:
+    async def _write(self, offsets: Commits) -> None:
         """Commit the offsets and the handlers' output in one transaction.
 
         If an output cannot be written, split the outputs over several transactions to find it.
@@ -197,7 +197,7 @@ class WorkTransactions(WorkCommits):
             if parts and not outputs:
                 continue
             try:
-                await self._transact(outputs, _offsets_after(outputs) if parts else offsets)
+                await self._transact(outputs, _lowered_to(outputs, offsets) if parts else offsets)
             except _Unwritable as failure:
                 if failure.split:
                     parts += outputs[failure.split :], outputs[: failure.split]
@@ -242,21 +242,22 @@ class WorkTransactions(WorkCommits):
         return letter._replace(records=others)
 
     def _hold_back(
-        self, letters: list[Output], parts: list[list[Output]], offsets: dict[TopicPartition, int]
+        self, letters: list[Output], parts: list[list[Output]], offsets: Commits
     ) -> None:
         """Leave dead letters that cannot be written now out of a commit.
 
         Lowers `offsets` to their records, and removes them and later outputs of their partitions
         from `parts`.
         """
-        for work in (letter.work for letter in reversed(letters)):
-            offsets[work.partition.name] = work.record.offset
-            if work.partition.committed == work.record.offset:
-                del offsets[work.partition.name]
+        firsts = {letter.work.partition.name: letter.work for letter in reversed(letters)}
+        for name, work in firsts.items():
+            offsets[name] = offsets[name]._replace(offset=work.record.offset)
+            if offsets[name] == work.partition.committed:
+                del offsets[name]
         for part in parts:
             part[:] = [each for each in part if _is_below(each, offsets)]
 
-    async def _transact(self, outputs: list[Output], offsets: dict[TopicPartition, int]) -> None:
+    async def _transact(self, outputs: list[Output], offsets: Commits) -> None:
         producer = self._producer
         async with producer.transaction():
             if outputs:
@@ -311,7 +312,7 @@ class WorkTransactions(WorkCommits):
                 f"topic {record.topic}: raise that option, or return smaller records",
             )
 
-    async def _end(self, offsets: dict[TopicPartition, int]) -> None:
+    async def _end(self, offsets: Commits) -> None:
         self._in_doubt = offsets  # also after a cancellation
         try:
             await self._producer.commit_transaction()
@@ -331,10 +332,12 @@ def _is_huge(record: ProducerRecord) -> bool:
     return isinstance(record.value, bytes) and len(record.value) > MAX_SHARED_REQUEST_BYTES
 
 
-def _is_below(output: Output, offsets: dict[TopicPartition, int]) -> bool:
-    return output.work.record.offset < offsets.get(output.work.partition.name, 0)
+def _is_below(output: Output, offsets: Commits) -> bool:
+    commit = offsets.get(output.work.partition.name)
+    return commit is not None and output.belongs_to(commit)
 
 
-def _offsets_after(outputs: list[Output]) -> dict[TopicPartition, int]:
-    """Return the offsets to commit for the records that produced these ordered outputs."""
-    return {each.work.partition.name: each.work.record.offset + 1 for each in outputs}
+def _lowered_to(outputs: list[Output], offsets: Commits) -> Commits:
+    """Return `offsets`, lowered to just after the records that produced these ordered outputs."""
+    ends = {each.work.partition.name: each.work.record.offset + 1 for each in outputs}
+    return {name: offsets[name]._replace(offset=end) for name, end in ends.items()}

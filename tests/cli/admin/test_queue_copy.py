@@ -40,6 +40,7 @@ from minikafka.tasks.worker import hook_sender
 from minikafka.testing import Broker
 from minikafka.transport.connector import PLAINTEXT
 
+from ...power_failure import lose_records
 from ...waiting import DEADLINE_MS, DEADLINE_S, block_until, until
 from ..conftest import Command, Outcome
 
@@ -292,6 +293,24 @@ def test_a_delayed_job_that_was_moved_on_but_not_deleted_yet_is_not_copied(old, 
         admin.alter_group_offsets(moved.topic, {(moved.topic, moved.partition): moved.offset + 1})
     assert old.copy_to(new).status == 0
     assert new.jobs() == []
+
+
+@pytest.mark.parametrize("delay", [None, HOUR], ids=["waiting", "delayed"])
+def test_a_job_at_the_offset_of_a_lost_one_is_copied(minikafka, broker, there, delay):
+    name = uuid.uuid4().hex
+    old = Shop(minikafka, broker.bootstrap_servers, name, share=False)
+    topic = old.owned.delayed if delay else old.owned.jobs
+    old.task.using(run_after=delay).enqueue("lost")
+    [lost] = broker.records(topic)
+    commit = OffsetAndMetadata(lost.offset + 1, leader_epoch=lost.leader_epoch)
+    with sync.AdminClient(bootstrap_servers=old.servers) as admin:
+        admin.alter_group_offsets(topic, {(topic, lost.partition): commit})
+    lose_records(broker, topic, lost.partition)
+    job = old.task.using(run_after=delay).enqueue("new")
+    close_senders(old.queue.cluster)
+    new = Shop(minikafka, there, name, share=False)
+    assert old.copy_to(new).status == 0
+    assert [job_id for _, job_id, *_ in new.jobs()] == [job.id]
 
 
 def test_the_next_copy_replaces_the_instructions_at_the_destination(old, new):

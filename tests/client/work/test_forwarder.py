@@ -31,6 +31,7 @@ from minikafka.client.delay.steps import PARKED, PARTITION_COUNT, STEP_COUNT, de
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.testing.broker import Broker
 
+from ...power_failure import lose_records
 from ...waiting import block_until, until
 
 DAY_S = 24 * 3600
@@ -308,12 +309,7 @@ async def test_a_committed_offset_skips_no_job_after_the_broker_has_lost_moved_r
 
     broker.faults.error("DeleteRecords", "NOT_LEADER_OR_FOLLOWER")
     await send_and_forward(b"moved, but not deleted")
-    broker.kill()
-    [segment] = broker.data_dir.glob(f"**/{DELAYS}-{STEP_COUNT - 1}/*.log")
-    segment.write_bytes(b"")
-    for name in ("last-run", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"):
-        (broker.data_dir / name).unlink()
-    await asyncio.to_thread(broker.start)
+    await asyncio.to_thread(lose_records, broker, DELAYS, STEP_COUNT - 1)
     # The forwarder gets several turns before its consumer finds out that the commit is too high.
     broker.faults.error("OffsetForLeaderEpoch", "NOT_LEADER_OR_FOLLOWER", count=5)
     await send_and_forward(b"at the same offset")

@@ -11,13 +11,17 @@ import pytest
 from minikafka import ConsumerRecord, KafkaError, TopicPartition
 from minikafka.client.errors import KafkaTimeout
 from minikafka.client.work.partitions.commits import WorkCommits
-from minikafka.client.work.partitions.ledger import WorkLedger
+from minikafka.client.work.partitions.ledger import Commits, WorkLedger
 from minikafka.client.work.partitions.transactions import WorkTransactions
 from minikafka.protocol.errors import ErrorCode
 
 from ....waiting import until
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
+
+
+def offsets_of(commits: Commits) -> dict[TopicPartition, int]:
+    return {name: each.offset for name, each in commits.items()}
 
 
 class Group:
@@ -39,12 +43,12 @@ class Group:
     def positions(self) -> dict[TopicPartition, int]:
         return self.places
 
-    async def commit(self, offsets: dict[TopicPartition, int]) -> None:
+    async def commit(self, offsets: Commits) -> None:
         if self.waits:
             await asyncio.sleep(3600)
         if self.refusals:
             raise self.refusals.pop()
-        self.committed.append(offsets)
+        self.committed.append(offsets_of(offsets))
 
     def group_metadata(self) -> None: ...
 
@@ -73,7 +77,7 @@ async def test_finish_commits_only_the_given_partitions(ledger):
     await commits.finish([P0])
     await commits.finish([P0])
     assert group.committed == [{P0: 6}]
-    assert ledger.committable() == {P1: 6}
+    assert offsets_of(ledger.committable()) == {P1: 6}
 
 
 @pytest.mark.parametrize("is_last", [False, True])
@@ -208,10 +212,8 @@ class SlowProducer:
         self.is_open = True
         yield
 
-    async def send_offsets_to_transaction(
-        self, offsets: dict[TopicPartition, int], member: object
-    ) -> None:
-        self.offsets.append(offsets)
+    async def send_offsets_to_transaction(self, offsets: Commits, member: object) -> None:
+        self.offsets.append(offsets_of(offsets))
 
     async def commit_transaction(self) -> None:
         await self.go.wait()

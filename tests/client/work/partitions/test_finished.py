@@ -23,7 +23,7 @@ from minikafka.protocol.errors import ErrorCode, KafkaError
 
 from ....waiting import DEADLINE_S
 from ...test_worker import consumer_of
-from .test_commits import Group, commits_of
+from .test_commits import Group, commits_of, offsets_of
 
 P0 = TopicPartition("t", 0)
 ID = b"a" * 16
@@ -117,7 +117,7 @@ class World:
         partition = self.ledger.partitions[P0]
         offset, finished = partition.committable, partition.finished
         self.commit = OffsetAndMetadata(offset, encode(finished, offset, "g", 0))
-        self.ledger.committed({P0: offset}, {P0: finished})
+        self.ledger.committed({P0: partition.commit}, {P0: finished})
         assert self.ledger.uncommitted([P0]) == 0
         read = self.log[: self.position]
         self.safe |= {each.value for each in read if each.offset not in partition.unfinished}
@@ -166,7 +166,7 @@ def test_a_record_that_replaces_a_running_one_is_started():
     old = ledger.take()
     ledger.admit(P0, records(5, epoch=1), 0, ID)
     ledger.done(old)
-    assert (ledger.committable(), started(ledger)) == ({P0: 5}, [5])
+    assert (offsets_of(ledger.committable()), started(ledger)) == ({P0: 5}, [5])
 
 
 def test_records_that_an_interrupt_keeps_from_the_ledger_are_not_finished():
@@ -177,7 +177,7 @@ def test_records_that_an_interrupt_keeps_from_the_ledger_are_not_finished():
     ledger, (first, second, third) = WorkLedger(9, 9), records(5, 6, 7)
     with pytest.raises(KeyboardInterrupt):
         ledger.admit(P0, [first, second._replace(key=Key()), third], 0, ID)
-    assert (ledger.committable(), ledger.partitions[P0].finished) == ({P0: 5}, None)
+    assert (offsets_of(ledger.committable()), ledger.partitions[P0].finished) == ({P0: 5}, None)
 
 
 async def test_a_commit_goes_without_metadata_that_the_broker_finds_too_large():

@@ -20,7 +20,7 @@ from hypothesis.stateful import (
     run_state_machine_as_test,
 )
 
-from minikafka.client.record import ConsumerRecord
+from minikafka.client.record import ConsumerRecord, OffsetAndMetadata
 from minikafka.client.work.partitions.finished import Finished, Span
 from minikafka.client.work.partitions.ledger import (
     MAX_UNCOMMITTED,
@@ -32,6 +32,7 @@ from minikafka.protocol.topic_partition import TopicPartition
 
 from .... import effort
 from ....golden import scenes
+from .test_commits import offsets_of
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
 
@@ -81,7 +82,8 @@ class Script:
 
     def books(self):
         running = " ".join(str(work.record.offset) for work in self.in_order())
-        return f"runs {running or '-'}, commit {self.ledger.committable().get(P0, '-')}"
+        offsets = offsets_of(self.ledger.committable())
+        return f"runs {running or '-'}, commit {offsets.get(P0, '-')}"
 
     def in_order(self):
         return sorted(self.ledger.running, key=lambda work: work.record.offset)
@@ -107,10 +109,10 @@ def test_running_records_of_a_lost_partition_hold_slot_and_key():
     assert ledger.in_flight == 1
     ledger.admit(P0, [record(1, "a")], 0)
     assert ledger.take() is None
-    assert ledger.committable() == {P0: 1}
+    assert offsets_of(ledger.committable()) == {P0: 1}
     ledger.done(old)
     assert ledger.take() is None  # The call that was still running has finished the record.
-    assert ledger.committable() == {P0: 2}
+    assert offsets_of(ledger.committable()) == {P0: 2}
     assert ledger.in_flight == 0
 
 
@@ -166,8 +168,8 @@ def test_the_consumer_continues_at_the_first_record_that_is_handed_back():
 def test_the_start_of_a_partition_without_records_is_committed_once():
     ledger = WorkLedger(1, 100)
     ledger.open(P0, 7)
-    assert ledger.committable() == {P0: 7}
-    ledger.committed({P0: 7})
+    assert offsets_of(ledger.committable()) == {P0: 7}
+    ledger.committed({P0: OffsetAndMetadata(7)})
     ledger.open(P0, 7)
     assert ledger.committable() == {}
 
@@ -178,11 +180,11 @@ def test_offsets_without_records_are_committed_after_the_records_below_them():
     first, second = ledger.take(), ledger.take()
     ledger.done(second)
     ledger.advance(P0, 11)
-    assert ledger.committable() == {P0: 8}
+    assert offsets_of(ledger.committable()) == {P0: 8}
     ledger.done(first)
-    assert ledger.committable() == {P0: 11}
+    assert offsets_of(ledger.committable()) == {P0: 11}
     ledger.advance(P0, 5)  # after a seek
-    assert ledger.committable() == {P0: 11}
+    assert offsets_of(ledger.committable()) == {P0: 11}
 
 
 def test_equal_keys_of_two_partitions_are_independent():
@@ -343,7 +345,7 @@ class LedgerMachine(RuleBasedStateMachine):
     @rule()
     def commit(self):
         offsets = self.ledger.committable()
-        self.committed |= offsets
+        self.committed |= offsets_of(offsets)
         self.ledger.committed(offsets)
 
     @rule(name=st.sampled_from([P0, P1]))
@@ -483,7 +485,7 @@ def test_a_partition_whose_outputs_are_not_committed_gets_no_more_records(monkey
     work.partition.outputs[0] = Output(work, [])
     ledger.done(work)
     assert ledger.limits([name]) == {name: 0}
-    ledger.committed({name: 1})
+    ledger.committed({name: OffsetAndMetadata(1)})
     assert ledger.limits([name]) == {name: 10}
 
 
