@@ -483,17 +483,31 @@ class SharePartition:
     async def _read(self) -> ShareState | ErrorCode:
         """Return the stored state, after a reset if it is about records that the log has lost.
 
-        That happens in an unclean election. The group would skip the new records at these offsets.
+        That can happen in an unclean election, or in a power failure. The group would skip the new
+        records at these offsets.
         """
-        persister, partition, common_end = self._host.persister, self.partition, NO_OFFSET
-        if partition.elections.unclean_epoch != NO_EPOCH:
-            last = await persister.summarize(self.key)
+        partition, common_end = self.partition, NO_OFFSET
+        # A sole replica needs no election after a crash. It only begins a new leader epoch.
+        is_sole = len(partition.replicas) == 1
+        lossy_epoch = self._leader_epoch if is_sole else partition.elections.lossy_epoch
+        if lossy_epoch > 0:
+            last = await self._host.persister.summarize(self.key)
             if isinstance(last, ErrorCode):
                 return last
-            if NO_EPOCH < last.leader_epoch < partition.elections.unclean_epoch:
+            if NO_EPOCH < last.leader_epoch < lossy_epoch:
                 log_end_offset = partition.log.log_end_offset
                 _, common_end = partition.epochs.end_offset_for(last.leader_epoch, log_end_offset)
-        state = await persister.read(self.key, self._leader_epoch)
+                # A read stores its leader epoch, and only the old one shows that records are lost.
+                # So the state keeps that until it is corrected, in case the reset fails.
+                state = await self._read_below(common_end, last.leader_epoch)
+                if isinstance(state, ErrorCode) or not self.is_current:
+                    return state
+        return await self._read_below(common_end, self._leader_epoch)
+
+    async def _read_below(self, common_end: int, leader_epoch: int) -> ShareState | ErrorCode:
+        """Read the state, and reset it if it goes beyond `common_end`, by default the log's end."""
+        persister, partition = self._host.persister, self.partition
+        state = await persister.read(self.key, leader_epoch)
         if isinstance(state, ErrorCode) or not self.is_current:
             return state
         if common_end == NO_OFFSET:
@@ -505,7 +519,7 @@ class SharePartition:
         message = "share group %s was at offset %d of %s, which the log lacks; it continues at %d"
         log.warning(message, shown(self.key.group_id), end_offset, partition, start_offset)
         error = await persister.reset(self.key, start_offset)
-        return error or await persister.read(self.key, self._leader_epoch)
+        return error or await persister.read(self.key, leader_epoch)
 
     def _forward_soon(self) -> None:
         window = self._current_window()

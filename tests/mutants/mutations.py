@@ -1305,6 +1305,14 @@ MUTATIONS = (
         "::test_a_deposed_leader_delivers_nothing_and_names_its_successor",
     ),
     _mutation(
+        "share partition: a state gets the new leader epoch before its lost records are removed",
+        "broker/share/partition.py",
+        "self._read_below(common_end, last.leader_epoch)",
+        "self._read_below(common_end, self._leader_epoch)",
+        "tests/broker/share/test_fetch.py"
+        "::test_a_group_gets_the_records_that_replace_those_lost_in_a_power_failure",
+    ),
+    _mutation(
         "share partition: a dead letter is written before the state of its record",
         "broker/share/partition.py",
         "if await outcome(self.confirm):",

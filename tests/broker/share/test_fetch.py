@@ -8,6 +8,7 @@ import pytest
 from minikafka import Acl
 from minikafka.broker.log.scan import Gaps
 from minikafka.broker.share import request as share_request
+from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.window import ShareCounters
 from minikafka.protocol.api.delete_records import (
     DeleteRecordsRequest,
@@ -326,9 +327,38 @@ async def test_a_group_gets_the_records_that_replace_those_lost_in_an_unclean_el
     partition.log.truncate_to(1)
     partition.high_watermark = 1
     change(queue.served, "jobs", leader=partition.leader_id)
-    partition.elections.unclean_epoch = partition.leader_epoch
     await queue.produce(4)
+    partition.elections.lossy_epoch = partition.leader_epoch
+    partition.replicas += (2,)  # A sole replica would check the state in any case.
     assert await a.take() == [(1, 4, 1)]
+
+
+@pytest.mark.parametrize("reset_fails", [False, True])
+@pytest.mark.parametrize("accepted", [(0, 2), (1, 2)], ids=["start offset", "batch"])
+async def test_a_group_gets_the_records_that_replace_those_lost_in_a_power_failure(
+    queue, tmp_path, monkeypatch, accepted, reset_fails
+):
+    """With `--flush os`, the disk may have the group's state, and lack the records in it."""
+
+    async def fail_once(*_):
+        monkeypatch.undo()
+        return ErrorCode.COORDINATOR_NOT_AVAILABLE
+
+    await queue.produce(3)
+    a = await queue.member("a")
+    assert await a.take() == [(0, 2, 1)]
+    assert await a.ack((*accepted, ACCEPT)) is NONE
+    data_dir = as_after_kill(tmp_path / "node")
+    [segment] = data_dir.glob("jobs-0/*.log")
+    segment.write_bytes(b"")
+    for file in ("last-run", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"):
+        (data_dir / file).unlink(missing_ok=True)
+    async with serving(data_dir, clock=SetClock()) as restarted:
+        queue = Queue(restarted, queue.topic_id)
+        await queue.produce(4)
+        if reset_fails:
+            monkeypatch.setattr(Persister, "reset", fail_once)
+        assert await (await queue.member("b")).take() == [(0, 3, 1)]
 
 
 async def test_the_deletion_of_the_topic_ends_waiting_fetches_and_the_state(queue):
