@@ -92,6 +92,7 @@ def test_a_last_batch_that_the_leader_has_compacted_stays_only_in_an_eligible_re
     world.fetch(2, 3, rounds=2)
     restart(world, 2)
     elect(world, 1, epoch=0, elr=(2,) if is_eligible else ())
+    world.partition(2).suspend(is_suspended=False)
     fetch_compacted(world, 2, **compacted)
     assert world.ask(2).partition.fetch_offset == (3 if is_eligible else 0)
     world.fetch(2)
@@ -103,6 +104,7 @@ def test_an_eligible_replica_keeps_a_last_batch_that_only_it_has_compacted(world
     world.fetch(2, 3, rounds=2)
     restart(world, 2)
     elect(world, 1, epoch=0, elr=(2,))
+    world.partition(2).suspend(is_suspended=False)
     elections = world.partition(2).elections
     elections.unverified_batch = elections.unverified_batch._replace(record_count=1)
     world.fetch(2)
