@@ -10,7 +10,8 @@ the destination.
 
 The producer stops at the first record that the destination refuses. So the records written since
 the progress was saved are the next ones of the source, and a copy resumes after as many records. It
-compares the last one, because the source may have deleted some of them meanwhile.
+compares the last one, because the source may have deleted some of them meanwhile. A second copy
+does so too: after a power failure, the source may have new records at offsets that were copied.
 
 The topic of a task queue stands for all that the queue owns, and has a copy of its own (see
 queue_copy). Only the offsets of other groups take the same way.
@@ -40,6 +41,7 @@ from ...protocol.topic_partition import TopicPartition
 from ...registry.topic import TOPIC as SCHEMAS_TOPIC
 from ...tasks.admin.copying import NewOffsets
 from ...tasks.formats.names import owned_by, queue_name
+from ...tasks.progress import without_lost
 from .. import command
 from ..client_config import ClientConfig, client_config_option, config_of
 from ..command import Bootstrap
@@ -170,8 +172,8 @@ class PartitionCopy:
 
     @property
     def start(self) -> int:
-        """The first source offset to read."""
-        return min([self._saved.source, *self._committed[:1]])
+        """The first source offset to read; the last copied record is read again, to compare it."""
+        return min([self._saved.source - 1, *self._committed[:1]])
 
     def is_new(self, offset: int) -> bool:
         """Count the record at this source offset, and return whether to write it."""
@@ -314,8 +316,13 @@ async def _copy(
         ]
         groups = await _committed(source, partitions)
         copies = await _prepare(source_ids, target, consumer, partitions, groups, compacted)
-        unsaved = {name: copy.end for name, copy in copies.items() if copy.has_unsaved}
-        last_written = await _last_records(destination, unsaved) if unsaved else {}
+        # Compaction may have deleted the last record that the saved progress names.
+        ends = {
+            name: copy.end
+            for name, copy in copies.items()
+            if copy.has_unsaved or (copy.end and name.topic not in compacted)
+        }
+        last_written = await _last_records(destination, ends) if ends else {}
         await _set_timestamp_types(target, dict.fromkeys(names, "CreateTime"))
         try:
             async with await command.connect(producer):  # Sends the last records when it is closed.
@@ -385,7 +392,10 @@ async def _set_timestamp_types(target: AdminClient, wanted: Mapping[str, str]) -
 
 
 async def _committed(source: AdminClient, partitions: Sequence[TopicPartition]) -> Groups:
-    """Return the groups with committed offsets for these partitions."""
+    """Return the groups with committed offsets for these partitions.
+
+    A commit for records that the source has lost moves back to where the new records begin.
+    """
     listed = [Group(each.group_id, is_share_group(each)) for each in await source.list_groups()]
     found = {
         group: await read_offsets(source, *group) for group in listed if group.name != COPY_GROUP
@@ -395,7 +405,12 @@ async def _committed(source: AdminClient, partitions: Sequence[TopicPartition]) 
         group: {each: offset for each, offset in offsets.items() if each in wanted}
         for group, offsets in found.items()
     }
-    return {group: offsets for group, offsets in groups.items() if offsets}
+    ends = await source.list_offsets({e: LATEST for offsets in groups.values() for e in offsets})
+    return {
+        group: {**offsets, **await without_lost(source, offsets, ends)}
+        for group, offsets in groups.items()
+        if offsets
+    }
 
 
 async def _prepare(
@@ -417,6 +432,11 @@ async def _prepare(
         progress = CopyProgress(starts[each], end)
         if each in saved:
             progress = _parse_progress(saved[each], each.topic, source_ids[each.topic])
+            if end < progress.destination:
+                raise Failure(
+                    f"the destination has lost copied records of {each.topic}-{each.partition}: "
+                    "delete the topic there, and copy it again"
+                )
         elif end > 0:
             raise Failure(
                 f"{each.topic}-{each.partition} has records at the destination, but no progress of "
@@ -510,7 +530,7 @@ class _Copier:
         last_written: Records,
         reporter: ProgressReporter,
     ) -> None:
-        """`last_written` has the last records of an interrupted copy, to compare them."""
+        """`last_written` has the last records of an earlier copy, to compare them."""
         self._source_ids = source_ids
         self._consumer = consumer
         self._producer = producer
@@ -555,8 +575,9 @@ class _Copier:
             if count - saved_count >= SAVE_EVERY_RECORDS:
                 await self._save()
                 saved_count = count
-        if self._last_written:  # The source has fewer records than were written.
-            raise _cannot_resume(next(iter(self._last_written)))
+        for each in self._last_written:
+            if self._copies[each].has_unsaved:  # The source has fewer records than were written.
+                raise _cannot_resume(each)
         await self._save()
         return count
 
@@ -569,7 +590,7 @@ class _Copier:
             if record.offset >= end:
                 continue
             if not copy.is_new(record.offset):
-                if copy.progress.destination == copy.end:
+                if copy.progress == CopyProgress(record.offset + 1, copy.end):
                     self._compare_last(partition, record)
                 continue
             self._last[partition] = await self._producer.send(
@@ -585,7 +606,7 @@ class _Copier:
         return count
 
     def _compare_last(self, partition: TopicPartition, record: ConsumerRecord) -> None:
-        """Raise Failure if `record` is not the last one that an interrupted copy has written."""
+        """Raise Failure if `record` is not the last one that an earlier copy has written."""
         written = self._last_written.pop(partition, None)
         if written is not None and _content(written) != _content(record):
             raise _cannot_resume(partition)

@@ -101,8 +101,10 @@ def committed_positions(offsets: CommittedOffsets) -> Positions:
 
 async def read_offsets(admin: Admin, group_id: str, is_share: bool) -> CommittedOffsets:
     """Return the positions that have an offset, in the form that `write_offsets` takes."""
+    if not is_share:
+        return await admin.list_group_offsets(group_id)  # With their leader epochs.
     return {
-        name: OffsetAndMetadata(each.offset, each.metadata)
+        name: OffsetAndMetadata(each.offset)
         for name, each in (await read_positions(admin, group_id, is_share)).items()
         if each.offset is not None
     }

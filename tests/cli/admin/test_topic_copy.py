@@ -11,6 +11,7 @@ from minikafka import Consumer, NewTopic, OffsetAndMetadata, TopicPartition
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 
+from ...power_failure import lose_records
 from ..conftest import Command
 
 RECORDS = [
@@ -208,6 +209,44 @@ def test_a_source_that_lost_copied_records_is_rejected(
         outcome = minikafka(*copy)
         assert outcome.status == status
     assert "deleted or lost" in outcome.err
+
+
+@pytest.mark.parametrize("side", ["source", "destination"])
+def test_a_second_copy_is_rejected_after_a_power_failure_has_lost_copied_records(
+    minikafka: Command, shared_broker: Broker, broker: Broker, side: str
+) -> None:
+    sides = broker.bootstrap_servers, shared_broker.bootstrap_servers
+    here, there = sides if side == "source" else reversed(sides)
+    copy = ("topic", "copy", side, "-b", here, "--to", there)
+    minikafka("topic", "create", side, "-b", here)
+    send(here, side, 0)
+    assert minikafka(*copy).status == 0
+    lose_records(broker, side)
+    if side == "source":
+        with Producer(bootstrap_servers=here) as producer:
+            producer.send_many(side, [b"new"] * (len(RECORDS) + 1))
+    outcome = minikafka(*copy)
+    assert outcome.status == 1
+    assert "lost" in outcome.err
+
+
+def test_a_copied_group_skips_no_record_that_has_the_offset_of_a_lost_one(
+    minikafka: Command, shared_broker: Broker, broker: Broker
+) -> None:
+    here, there = broker.bootstrap_servers, shared_broker.bootstrap_servers
+    partition = TopicPartition("rewound", 0)
+    minikafka("topic", "create", partition.topic, "-b", here)
+    for _ in range(2):
+        send(here, partition.topic, 0)
+    with AdminClient(bootstrap_servers=here) as source:
+        for group, offset in ("behind", 3), ("beyond", 6):
+            source.alter_group_offsets(group, {partition: OffsetAndMetadata(offset, "", 0)})
+    lose_records(broker, partition.topic, first=4)
+    send(here, partition.topic, 0)
+    assert minikafka("topic", "copy", partition.topic, "-b", here, "--to", there).status == 0
+    with AdminClient(bootstrap_servers=there) as target:
+        found = [target.list_group_offsets(e)[partition].offset for e in ("behind", "beyond")]
+    assert found == [3, 4]
 
 
 def test_topics_with_other_records_are_rejected(

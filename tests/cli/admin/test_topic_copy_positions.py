@@ -23,7 +23,7 @@ def test_a_first_copy_writes_every_record_and_translates_offsets():
 @pytest.mark.parametrize("written", [0, 1, 3])
 def test_a_copy_resumes_after_records_written_since_the_last_save(written: int):
     copy = PartitionCopy(CopyProgress(18, 5), 5 + written, [])
-    assert copy.start == 18
+    assert copy.start == 17
     assert copied(copy) == [20, 21, 22][written:]
     assert copy.progress == CopyProgress(23, 8)
 
