@@ -95,7 +95,8 @@ async def without_lost(
         for name, commit in commits.items()
         if commit.leader_epoch not in (NO_EPOCH, ends[name].leader_epoch)
     }
-    network, timeout_ms = admin._require_running(), admin._timeout_ms  # pyright: ignore[reportPrivateUsage]
+    network = admin._require_running()  # pyright: ignore[reportPrivateUsage]
+    timeout_ms = admin._timeout_ms  # pyright: ignore[reportPrivateUsage]
     found = dict(commits)
     for name, end in (await epoch_end_offsets(network, earlier, timeout_ms)).items():
         if end < commits[name].offset:

@@ -136,8 +136,8 @@ class PartitionFeed(Feed):
         `Consumer.seek` would continue there even if the log has other records now (KIP-320).
         """
         self._subscription.seek(partition, offset, epoch)
-        if (running := self._running()) is not None:
-            running.fetcher.wake()
+        if self._running() is not None:
+            self._require_running().fetcher.wake()
 
     def epoch_at(self, partition: TopicPartition) -> int:
         """Return the leader epoch of the position; NO_EPOCH if it is unknown."""

@@ -398,7 +398,7 @@ async def test_the_committed_offset_passes_the_marker_of_a_transaction(shared_br
         running = asyncio.create_task(worker.run())
         await write_transaction(shared_broker, topic)
         partitions, first = worker._source._ledger.partitions, TopicPartition(topic, 0)
-        await until(lambda: first in partitions and partitions[first].committed == 3)
+        await until(lambda: first in partitions and partitions[first].stored_offset == 3)
         assert await committed(shared_broker, topic) == {0: 3}
         worker.stop()
         await within_deadline(running)
@@ -465,7 +465,7 @@ async def test_a_deleted_topic_does_not_block_the_commits_of_others(exactly_once
             running = asyncio.create_task(worker.run())
             await until(lambda: "commit failed" in caplog.text)
             await producer.send_and_wait("kept", b"", partition=0)
-            await until(lambda: worker._source._ledger.partitions[kept].committed == 2)
+            await until(lambda: worker._source._ledger.partitions[kept].stored_offset == 2)
             worker.stop()
             await within_deadline(running)
         assert await committed(broker, "kept") == {0: 2}
