@@ -2,13 +2,14 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from random import Random
 from typing import Any
+from unittest import mock
 
 import pytest
 
-from minikafka import ConsumerRecord, KafkaError, TopicPartition
+from minikafka import ConsumerRecord, KafkaError, ProducerRecord, TopicPartition
 from minikafka.client.errors import KafkaTimeout
 from minikafka.client.work.partitions.commits import WorkCommits
 from minikafka.client.work.partitions.ledger import Commits, WorkLedger
@@ -237,6 +238,43 @@ async def test_a_transaction_waits_for_the_end_of_the_previous_one(ledger):
     await following
     assert not refused
     assert producer.offsets == [{P0: 6}, {P1: 6}]
+
+
+def two_running_records(epoch: int) -> tuple[WorkLedger, Any, Any]:
+    """Return a ledger, and its work for the offsets 5 and 6 of P0."""
+    ledger = WorkLedger(2, 10)
+    records = [ConsumerRecord("t", 0, offset, -1, 0, None, b"", (), epoch) for offset in (5, 6)]
+    ledger.admit(P0, records, 0.0, topic_id=b"i" * 16)
+    return ledger, ledger.take(), ledger.take()
+
+
+async def test_a_commit_that_lists_finished_records_has_the_leader_epoch():
+    ledger, _, second = two_running_records(epoch=3)
+    ledger.done(second)
+    consumer = mock.AsyncMock(group_id="g")
+    commits, _ = commits_of(consumer, ledger)
+    await commits.finish([P0])
+    consumer.commit.assert_awaited_once_with({P0: (5, mock.ANY, 3)})
+    assert consumer.commit.await_args.args[0][P0].metadata
+
+
+async def test_the_commit_before_an_unwritable_output_has_the_leader_epoch():
+    async def send(topic: str, *_: object) -> mock.Mock:
+        if topic == "unwritable":
+            raise KafkaError.of(ErrorCode.INVALID_RECORD)
+        return mock.Mock()
+
+    ledger, first, second = two_running_records(epoch=3)
+    for work, topic in (first, "out"), (second, "unwritable"):
+        ledger.keep(work, [ProducerRecord(topic, b"")], False)
+        ledger.done(work)
+    consumer: Any = Group()
+    producer = mock.AsyncMock(transaction=nullcontext, send=send)
+    commits = WorkTransactions(
+        consumer, mock.Mock(), ledger, pytest.fail, lambda *_: None, producer, Random(1), None
+    )
+    await commits.finish([P0])
+    producer.send_offsets_to_transaction.assert_awaited_once_with({P0: (6, "", 3)}, None)
 
 
 async def test_without_a_group_nothing_is_committed(ledger):

@@ -126,6 +126,37 @@ async def test_the_next_run_checks_the_offset_of_the_records_that_were_handed_ba
     assert jobs.calls == ["kept", "stop", "new", "last"]
 
 
+async def test_a_partition_that_returns_without_a_commit_checks_its_start(jobs):
+    await jobs.write("kept", "lost")
+    epoch = (await asyncio.to_thread(jobs.broker.records, "t"))[-1].leader_epoch
+    await jobs.lose_from(1)
+    await jobs.write("new", "last")
+    consumer = Consumer(bootstrap_servers=jobs.broker.bootstrap_servers, group_id="g")
+    consumer.assign([P0])
+    async with asyncio.timeout(DEADLINE_S), consumer:
+        await until(consumer.positions)
+        consumer._feed.keep_start(P0, OffsetAndMetadata(2, leader_epoch=epoch))
+        consumer._feed.read_again()
+        assert (await consumer.getone()).value == b"new"
+
+
+async def test_records_that_were_handed_back_are_fetched_again_after_a_full_buffer(jobs):
+    await jobs.write("handed back", "buffered")
+    consumer = Consumer(
+        bootstrap_servers=jobs.broker.bootstrap_servers,
+        auto_offset_reset="earliest",
+        max_partition_fetch_bytes=1,
+    )
+    consumer.assign([P0])
+    async with asyncio.timeout(DEADLINE_S), consumer:
+        record = await consumer.getone()
+        await until(consumer._subscription.buffered_bytes)
+        for _ in range(10):  # The fetcher sees that the buffer is full, and goes to sleep.
+            await asyncio.sleep(0)
+        consumer._feed.seek(P0, record.offset, record.leader_epoch)
+        assert await consumer.getone() == record
+
+
 class World:
     """A log that loses records, and a worker with `exactly_once` whose commits take their time.
 
