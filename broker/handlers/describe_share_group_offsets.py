@@ -4,6 +4,9 @@ The lag is the number of unfinished offsets up to the high watermark (KIP-1226).
 coordinators know the start offsets and the finished records, and the leaders the high watermarks.
 Start offset and lag are -1 for a partition that the group has not started, or that does not exist.
 Only the lag is -1 while the leader is unavailable, or does not know its high watermark yet.
+
+A leader that has lost records corrects a group's state only at the group's next fetch. Until then,
+the response shows the state as it will be, or tools would take the new records for finished ones.
 """
 
 import asyncio
@@ -24,15 +27,21 @@ from ...protocol.api.list_offsets import (
     ListOffsetsRequestTopic,
     ListOffsetsResponse,
 )
+from ...protocol.api.offset_for_leader_epoch import (
+    OffsetForLeaderEpochRequest,
+    OffsetForLeaderEpochRequestPartition,
+    OffsetForLeaderEpochRequestTopic,
+    OffsetForLeaderEpochResponse,
+)
 from ...protocol.errors import ErrorCode, Refusal
-from ...protocol.primitives import ZERO_UUID
+from ...protocol.primitives import NO_EPOCH, ZERO_UUID
 from ..group.lag import lag_of
 from ..group.modern.records import PartitionId, by_topic
 from ..group.share.service import ShareGroups
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
-from ..share.state import NO_OFFSET
+from ..share.state import NO_OFFSET, ShareSummary
 from .shared.share_groups import share_groups_for, topic_id_of
 
 UNKNOWN = -1
@@ -104,7 +113,7 @@ async def _describe_topic(
 async def _describe_partition(
     groups: ShareGroups, group_id: str, partition: PartitionId, context: Context
 ) -> DescribeShareGroupOffsetsResponsePartition:
-    summary = await groups.summarize(group_id, partition)
+    summary = await _summarize(groups, group_id, partition, context)
     if isinstance(summary, ErrorCode):
         is_missing = summary is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         return _result(partition[1], ErrorCode.NONE if is_missing else summary)
@@ -115,6 +124,44 @@ async def _describe_partition(
         if end_offset is not None:
             result.lag = lag_of(summary.start_offset, end_offset, summary.delivery_complete_count)
     return result
+
+
+async def _summarize(
+    groups: ShareGroups, group_id: str, partition: PartitionId, context: Context
+) -> ShareSummary | ErrorCode:
+    """Return the progress of a group, without that in records which the leader has lost."""
+    summary = await groups.summarize(group_id, partition)
+    if isinstance(summary, ErrorCode):
+        return summary
+    common_end = await _end_of_past_epoch(partition, summary.leader_epoch, context)
+    if common_end == NO_OFFSET:
+        return summary
+    state = await groups.read(group_id, partition)
+    if isinstance(state, ErrorCode):
+        was_deleted = state is ErrorCode.INVALID_REQUEST
+        return ShareSummary() if was_deleted else state
+    if state.end_offset <= common_end:
+        return summary
+    start_offset = min(summary.start_offset, common_end)
+    return summary._replace(start_offset=start_offset, delivery_complete_count=0)
+
+
+async def _end_of_past_epoch(partition: PartitionId, epoch: int, context: Context) -> int:
+    """Return where a leader epoch has ended; NO_OFFSET if it has not, or that is unknown."""
+    topic, index = context.controller.image.topic_by_id(partition[0]), partition[1]
+    if topic is None or not NO_EPOCH < epoch < topic.partitions[index].leader_epoch:
+        return NO_OFFSET
+    if topic.partitions[index].leader == context.config.node_id:
+        if (replica := context.replicas.find(topic.name, index)) is None:
+            return NO_OFFSET
+        return replica.epochs.end_offset_for(epoch, replica.log.log_end_offset)[1]
+    asked = OffsetForLeaderEpochRequestPartition(partition=index, leader_epoch=epoch)
+    topics = [OffsetForLeaderEpochRequestTopic(topic=topic.name, partitions=[asked])]
+    request = OffsetForLeaderEpochRequest(replica_id=-1, topics=topics)
+    brokers = context.coordinators.parts.brokers
+    response = await brokers.ask_leader(topic, index, request, OffsetForLeaderEpochResponse)
+    found = None if response is None else response.topics[0].partitions[0]
+    return NO_OFFSET if found is None or found.error_code else found.end_offset
 
 
 def _result(index: int, error: ErrorCode) -> DescribeShareGroupOffsetsResponsePartition:

@@ -88,12 +88,13 @@ class ShareCoordinator(Coordinator[ShareShard]):
         return _error_of(await self._change(key, change))
 
     async def read(self, key: SharePartitionKey, leader_epoch: int) -> Result:
-        """Return the state to a leader, and fence its predecessors."""
+        """Return the state to a leader, and fence its predecessors; NO_EPOCH writes nothing."""
 
         def change(stored: Stored | None) -> Stored | ErrorCode:
             if stored is None:
                 return ErrorCode.INVALID_REQUEST
-            return _replaced(stored, stored.state.read_by(leader_epoch))
+            state = stored.state.read_by(leader_epoch)
+            return stored if state is stored.state else _replaced(stored, state)
 
         return await self._change(key, change)
 

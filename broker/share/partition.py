@@ -512,8 +512,7 @@ class SharePartition:
             return state
         if common_end == NO_OFFSET:
             common_end = partition.log.log_end_offset
-        end_offset = state.batches[-1].last_offset + 1 if state.batches else state.start_offset
-        if end_offset <= common_end:
+        if (end_offset := state.end_offset) <= common_end:
             return state
         start_offset = min(state.start_offset, common_end)
         message = "share group %s was at offset %d of %s, which the log lacks; it continues at %d"

@@ -90,6 +90,11 @@ class ShareState(NamedTuple):
     start_offset: int = NO_OFFSET
     batches: tuple[StateBatch, ...] = ()
 
+    @property
+    def end_offset(self) -> int:
+        """The offset after the last record that this state knows about."""
+        return self.batches[-1].last_offset + 1 if self.batches else self.start_offset
+
     def summary(self) -> ShareSummary:
         """Return the state with a count in place of the batches."""
         count = sum(

@@ -17,11 +17,12 @@ from typing import Any, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
 from ....protocol.errors import ErrorCode, Refusal
+from ....protocol.primitives import NO_EPOCH
 from ...coordinator.node_parts import NodeParts
 from ...coordinator.shard import Done
 from ...runtime.outcome import outcome
 from ...share.persister import Persister
-from ...share.state import SharePartitionKey, ShareSummary
+from ...share.state import SharePartitionKey, ShareState, ShareSummary
 from ..kind import loggable
 from ..modern.group import Settings
 from ..modern.records import PartitionId
@@ -92,6 +93,10 @@ class ShareGroups(ModernGroups[ShareGroup]):
     async def summarize(self, group_id: str, partition: PartitionId) -> ShareSummary | ErrorCode:
         """Return the progress of a group in a partition."""
         return await self._persister.summarize(SharePartitionKey(group_id, *partition))
+
+    async def read(self, group_id: str, partition: PartitionId) -> ShareState | ErrorCode:
+        """Return the state of a group in a partition, without fencing its leader."""
+        return await self._persister.read(SharePartitionKey(group_id, *partition), NO_EPOCH)
 
     async def alter_offsets(
         self, group_id: str, offsets: Mapping[PartitionId, int]

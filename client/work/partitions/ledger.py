@@ -28,7 +28,7 @@ So are those that were done but not committed when the worker lost the partition
 the partition returns with the same topic id and committed offset.
 
 A new leader may have lost records, and have others at their offsets. So each commit has the leader
-epoch in which its offset was read. With it, the next reader notices the loss (KIP-320).
+epoch of the last record that was read. With it, the next reader notices the loss (KIP-320).
 """
 
 from collections import Counter, deque
@@ -173,7 +173,7 @@ class Output(NamedTuple):
     def belongs_to(self, commit: OffsetAndMetadata) -> bool:
         """Return whether a commit in the record's partition marks the record as done.
 
-        A record of a later epoch has replaced a lost one, since the commit was begun.
+        A record of a later epoch is not covered: it replaced a lost one after the commit had begun.
         """
         record, epoch = self.work.record, commit.leader_epoch
         return record.offset < commit.offset and (epoch == NO_EPOCH or record.leader_epoch <= epoch)

@@ -138,7 +138,7 @@ class WorkTransactions(WorkCommits):
         """Do not cancel the background commit, or its output would have to be written again."""
 
     def _changed(self) -> Commits:
-        """Return only the offsets that have advanced.
+        """Return only the offsets that have changed, or whose epochs have.
 
         Records beyond them do not count as finished, because their output is not written yet.
         """

@@ -1,11 +1,13 @@
 """Share partitions when leaders change and processes are killed."""
 
 import asyncio
+from functools import partial
+from types import SimpleNamespace
 
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.share.persister import Persister
-from minikafka.broker.share.state import SharePartitionKey
+from minikafka.broker.share.state import DeliveryState, SharePartitionKey, StateBatch
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,
     CreateTopicsRequestAssignment,
@@ -24,9 +26,9 @@ from minikafka.testing.ports import HOST
 
 from ... import agreement
 from ...parts import parts_of
-from ...waiting import until
+from ...waiting import DEADLINE_S, until
 from ..clusters import Cluster
-from ..handlers.share_member import ShareMember
+from ..handlers.share_member import ShareMember, describe_offsets
 from ..in_process import LONG_WAIT_MS, RawClient, batch_of, produce_request
 from .member import FEW, GROUP, ONE, Member, acquired, configure_group, shares_of
 
@@ -91,6 +93,70 @@ async def test_a_deposed_leader_delivers_nothing_and_names_its_successor(tmp_pat
         )
         for each in (a, b):
             await each.client.close()
+    finally:
+        await nodes.stop()
+
+
+async def test_a_group_is_not_described_as_having_finished_records_that_replace_lost_ones(tmp_path):
+    """Each node leads a topic, whose epoch 0 ends at offset 3. Epoch 1 has two more records."""
+    cases = {  # The start offset and an accepted offset, and the start offset and lag to show.
+        (2, None): (2, 3),
+        (3, None): (3, 2),
+        (4, None): (3, 2),
+        (1, 2): (1, 3),
+        (1, 3): (1, 4),
+    }
+
+    async def described(topic):
+        while True:
+            for node in nodes.nodes:
+                caller = SimpleNamespace(call=partial(nodes.call, node))
+                group = await describe_offsets(caller, **{topic: [0]})
+                if not group.error_code and (found := group.topics[0].partitions[0]).lag >= 0:
+                    return found.start_offset, found.lag
+            await asyncio.sleep(0.01)
+
+    async def lead(node, topic):
+        placed = [CreateTopicsRequestAssignment(partition_index=0, broker_ids=[node])]
+        wanted = CreateTopicsRequestTopic(
+            name=topic, num_partitions=-1, replication_factor=-1, assignments=placed
+        )
+        topic_id = (await nodes.call(node, CreateTopicsRequest(topics=[wanted]))).topics[0].topic_id
+        replicas = parts_of(nodes.nodes[node]).replicas
+        await until(lambda: (found := replicas.find(topic, 0)) and found.is_leader)
+        await nodes.call(node, produce_request(topic, batch_of(*[b"old"] * 3)), 9)
+        restarted = PartitionChanged(
+            topic_id=topic_id, index=0, leader=node, leader_epoch=1, partition_epoch=1
+        )
+        await parts_of(await nodes.leader()).controller.submit(lambda _: CommandResult([restarted]))
+        images = [parts_of(each).controller for each in nodes.nodes.values()]
+        await until(lambda: all(has_restarted(each.image, topic) for each in images))
+        await until(lambda: replicas.find(topic, 0).leader_epoch == 1)
+        await nodes.call(node, produce_request(topic, batch_of(*[b"new"] * 2)), 9)
+        return SharePartitionKey(GROUP, topic_id, 0)
+
+    def has_restarted(image, topic):
+        return topic in image.topics and image.topics[topic].partitions[0].leader_epoch == 1
+
+    nodes = Cluster(tmp_path, **FEW)
+    await nodes.start(1, 2, 3)
+    try:
+        await nodes.call(1, FindCoordinatorRequest(coordinator_keys=[GROUP]))
+        states = Persister(parts_of(nodes.nodes[1]).coordinators.parts)
+        for node in nodes.nodes:
+            key = await lead(node, topic := f"led-by-{node}")
+            for state_epoch, ((start, accepted), expected) in enumerate(cases.items()):
+                assert await states.initialize(key, state_epoch, start) is NONE
+                await states.read(key, 0)
+                batches = (
+                    [StateBatch(accepted, accepted, DeliveryState.ACKNOWLEDGED, 1)]
+                    if accepted
+                    else []
+                )
+                assert await states.write(key, state_epoch, 0, start, batches) is NONE
+                async with asyncio.timeout(DEADLINE_S):
+                    assert await described(topic) == expected
+                assert (await states.summarize(key)).leader_epoch == 0
     finally:
         await nodes.stop()
 

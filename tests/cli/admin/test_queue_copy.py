@@ -37,6 +37,7 @@ from minikafka.tasks.formats.hook_log import CHECKPOINT_KEY, Checkpoint, TopicEn
 from minikafka.tasks.formats.names import owned_by
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.worker import hook_sender
+from minikafka.tasks.worker.upkeep import Upkeep
 from minikafka.testing import Broker
 from minikafka.transport.connector import PLAINTEXT
 
@@ -311,6 +312,22 @@ def test_a_job_at_the_offset_of_a_lost_one_is_copied(minikafka, broker, there, d
     new = Shop(minikafka, there, name, share=False)
     assert old.copy_to(new).status == 0
     assert [job_id for _, job_id, *_ in new.jobs()] == [job.id]
+
+
+def test_a_job_at_the_offset_of_a_lost_one_is_not_finished_in_a_share_group(
+    minikafka, broker, there
+):
+    name = uuid.uuid4().hex
+    old, new = (Shop(minikafka, each, name) for each in (broker.bootstrap_servers, there))
+    old.task.enqueue("lost")
+    with mock.patch.object(Upkeep, "delete_finished"):
+        old.work("lost")
+    lose_records(broker, old.owned.jobs)
+    job = old.task.enqueue("new")
+    assert old.copy_to(new).status == 0
+    assert [job_id for state, job_id, *_ in new.jobs() if state == "waiting"] == [job.id]
+    assert Shop(minikafka, old.servers, name, share=False).work("new") == {"new": 1}
+    close_senders(old.queue.cluster)
 
 
 def test_the_next_copy_replaces_the_instructions_at_the_destination(old, new):
