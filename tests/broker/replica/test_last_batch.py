@@ -5,12 +5,13 @@ from dataclasses import replace
 import pytest
 
 from minikafka.broker.log.steps import run_through
+from minikafka.broker.replica.fetcher import apply_response
 from minikafka.broker.replica.store import PartitionStore
 from minikafka.protocol.batch import _HEADER, read_header
 
 from ...damage.ledger import batches_from
 from ...damage.test_tears import flipped
-from .replica_world import World
+from .replica_world import WALL_MS, World
 
 
 @pytest.fixture
@@ -97,6 +98,23 @@ def test_a_last_batch_that_the_leader_has_compacted_stays_only_in_an_eligible_re
     assert world.ask(2).partition.fetch_offset == (3 if is_eligible else 0)
     world.fetch(2)
     assert world.values(2) == {0: b"a", 1: b"b", 2: b"c"}
+
+
+def test_a_follower_without_a_lease_pauses_before_it_asks_for_a_compacted_batch_again(
+    world: World,
+) -> None:
+    """The leader answers such a fetch at once, so both nodes would be busy without the pause."""
+    world.produce(1, b"b", b"c")
+    world.fetch(2, 3, rounds=2)
+    restart(world, 2)
+    elect(world, 1, epoch=0)
+    follower, files = world.partition(2), world.brokers[2].replicas.files
+    follower.suspend(is_suspended=True)
+    question = world.ask(2)
+    answer = world.answer(question)
+    answer.records = _HEADER.pack(*read_header(answer.records)._replace(record_count=1))
+    assert not apply_response(follower, answer, files, WALL_MS, 2, question.asked.to_verify)
+    assert world.ask(2) == question
 
 
 def test_an_eligible_replica_keeps_a_last_batch_that_only_it_has_compacted(world: World) -> None:
