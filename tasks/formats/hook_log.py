@@ -12,6 +12,7 @@ the topic. If it removes a mark too early, that hook runs twice.
 
 import json
 from collections.abc import Iterable, Iterator, Mapping
+from types import MappingProxyType
 from typing import Final, NamedTuple
 
 CHECKPOINT_KEY: Final = b"checkpoint"
@@ -22,6 +23,8 @@ class TopicEnds(NamedTuple):
 
     topic_id: str
     offsets: Mapping[int, int]
+    leader_epochs: Mapping[int, int] = MappingProxyType({})
+    """The epochs in which the offsets were listed; not in checkpoints before version 0.7.0."""
 
     def since(self, earlier: "TopicEnds") -> dict[int, range]:
         """Return, by partition, the offsets that were added since the `earlier` end offsets."""
@@ -44,7 +47,10 @@ class Checkpoint(NamedTuple):
     def encoded(self) -> bytes:
         """Return this checkpoint as JSON, for the value of a record."""
         members = {"hooks": sorted(self.hooks), "first_mark": self.first_mark}
-        return json.dumps(members | self.ends._asdict()).encode()
+        ends = self.ends._asdict()
+        if not self.ends.leader_epochs:
+            del ends["leader_epochs"]
+        return json.dumps(members | ends).encode()
 
 
 def parse_checkpoint(value: bytes) -> Checkpoint | None:
@@ -52,7 +58,8 @@ def parse_checkpoint(value: bytes) -> Checkpoint | None:
     try:
         members = json.loads(value)
         offsets = {int(index): int(end) for index, end in members["offsets"].items()}
-        ends = TopicEnds(members["topic_id"], offsets)
+        epochs = {int(index): int(e) for index, e in members.get("leader_epochs", {}).items()}
+        ends = TopicEnds(members["topic_id"], offsets, epochs)
         return Checkpoint(frozenset(members["hooks"]), int(members["first_mark"]), ends)
     except (AttributeError, KeyError, TypeError, ValueError):
         return None

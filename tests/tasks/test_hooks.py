@@ -9,7 +9,8 @@ from unittest import mock
 
 import pytest
 
-from minikafka import AdminClient, ShareConsumer, sync
+from minikafka import AdminClient, ConsumerRecord, ShareConsumer, sync
+from minikafka.client.work.dead_letters.letter import Failure, copies_of
 from minikafka.client.work.runners import Tasks
 from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job
 from minikafka.tasks.formats.hook_log import TopicEnds, parse_checkpoint
@@ -18,6 +19,7 @@ from minikafka.tasks.job import MAX_ENVELOPE_BYTES
 from minikafka.tasks.worker import hook_sender, tries
 from minikafka.testing.queue_run import RunResult
 
+from ..power_failure import lose_records
 from ..waiting import DEADLINE_S
 
 
@@ -205,6 +207,68 @@ async def test_the_search_for_checkpoints_ends_at_the_newest_that_has_all_hooks(
         for _ in range(2):
             await sender._catch_up(0)
         assert await sender._stored() == [sender._known]
+
+
+@pytest.fixture
+def own_queue(broker, name, monkeypatch) -> Queue:
+    """A queue on a broker that the test may restart."""
+    monkeypatch.setattr(hook_sender, "MARK_WITHIN_S", 0)
+    queue = Queue(name, bootstrap_servers=broker.bootstrap_servers, partitions=1)
+    for topic in queue.names.topic, queue.names.dead_letter_topic:
+        broker.create_topic(topic, 1)
+    return queue
+
+
+def write_letter(queue: Queue, text: str) -> None:
+    """Write a dead letter as a worker without hooks does."""
+    envelope = Job.create("end", [text]).envelope
+    job = ConsumerRecord(queue.names.topic, 0, 0, 0, 0, None, envelope, (), 0)
+    [letter] = copies_of(queue.names.dead_letter_topic, job, Failure("Reject", 1))
+    with sync.Producer(**queue.cluster.options) as producer:
+        producer.send(*letter)
+
+
+async def check_letters(queue: Queue, *texts: str) -> None:
+    """Write dead letters and send their hooks; the last checkpoint is later than their marks."""
+    async with sender_with_a_hook(queue) as sender:
+        await sender._declare()
+        for text in texts:
+            write_letter(queue, text)
+        for _ in range(2):
+            await sender._catch_up(0)
+
+
+def sent_hooks(broker, queue: Queue) -> list[str]:
+    return [Job.parse(each.value).args[0] for each in broker.records(queue.names.topic)]
+
+
+async def test_a_letter_at_the_offset_of_a_lost_one_calls_its_hook(broker, own_queue):
+    await check_letters(own_queue, "kept", "lost")
+    lose_records(broker, own_queue.names.dead_letter_topic, first=1)
+    write_letter(own_queue, "new")  # The topic ends at the same offset again.
+    async with sender_with_a_hook(own_queue) as sender:
+        await sender._declare()
+        await sender._look()
+        assert sent_hooks(broker, own_queue) == ["kept", "lost", "new"]
+        with broker.faults.delay("OffsetForLeaderEpoch", delay_ms=1) as requests:
+            await sender._catch_up(0)
+            assert requests.fired == 0
+
+
+@pytest.mark.parametrize("is_known", [True, False])
+async def test_a_new_leader_epoch_without_a_loss_repeats_and_skips_no_hook(
+    broker, own_queue, monkeypatch, is_known
+):
+    async def unknown(network, epochs, timeout_ms):
+        return dict.fromkeys(epochs, -1)
+
+    if not is_known:
+        monkeypatch.setattr(hook_sender, "epoch_end_offsets", unknown)
+    await check_letters(own_queue, "checked")
+    write_letter(own_queue, "unchecked")
+    lose_records(broker, own_queue.names.dead_letter_topic, first=2)
+    await check_letters(own_queue, "new")
+    assert sent_hooks(broker, own_queue) == ["checked", "unchecked", "new"]
 
 
 def test_a_wrong_or_second_hook_is_refused():

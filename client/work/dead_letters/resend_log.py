@@ -11,13 +11,15 @@ So its writer knew all earlier entries, and of two runs at the same time, one wi
 has no result, no run writes another one.
 
 Entries name the id of the dead letter topic: a topic that is created again has new letters at the
-same offsets.
+same offsets. A topic that has lost its last letters also uses their offsets again, but in a later
+leader epoch. So an entry that names an epoch counts only below the end of that epoch (KIP-320).
 """
 
 import json
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple
 
+from ....protocol.primitives import NO_EPOCH
 from ...record import ConsumerRecord
 
 LOG_SUFFIX: Final = ".resend-log"
@@ -31,6 +33,8 @@ class Batch(NamedTuple):
     partition: int
     block: int
     bits: int = 0
+    leader_epoch: int = NO_EPOCH
+    """The partition's epoch when the letters were read; not in entries before version 0.7.0."""
 
     def with_only(self, offsets: Iterable[int]) -> "Batch":
         """Return a set of just the dead letters at these offsets, which are in this block."""
@@ -64,6 +68,8 @@ class ResendLog:
         self.open_claim: Claim | None = None
         self.destinations: set[str] = set()
         """The original topics to which dead letters were resent, or were about to be."""
+        self.epoch_ends: dict[tuple[int, int], int] = {}
+        """By partition and past leader epoch, its end offset; -1 if the leader does not know it."""
 
     def __contains__(self, place: Any) -> bool:
         """Return whether the dead letter at `place`, a (partition, offset), was resent."""
@@ -72,7 +78,9 @@ class ResendLog:
         return bool(self._blocks.get((partition, block), 0) >> bit & 1)
 
     def add(self, batch: Batch) -> None:
-        """Note in memory that the dead letters of this batch were resent."""
+        """Note in memory that the dead letters of this batch were resent, except lost ones."""
+        if (end := self.epoch_ends.get((batch.partition, batch.leader_epoch), -1)) >= 0:
+            batch = batch.with_only(each for each in batch.offsets if each < end)
         key = batch.partition, batch.block
         self._blocks[key] = self._blocks.get(key, 0) | batch.bits
 
@@ -108,7 +116,8 @@ class ResendLog:
         self.next_offset = record.offset + 1
 
     def _apply(self, fields: dict[str, Any], record: ConsumerRecord) -> None:
-        batch = Batch(fields["partition"], fields["block"], int(fields["bits"], 16))
+        epoch = int(fields.get("leader_epoch", NO_EPOCH))
+        batch = Batch(fields["partition"], fields["block"], int(fields["bits"], 16), epoch)
         if "result_of" in fields:
             self.add(batch)
             if self.open_claim is not None and self.open_claim.offset == fields["result_of"]:
@@ -120,4 +129,6 @@ class ResendLog:
 
     def _encode(self, batch: Batch, **more: object) -> bytes:
         fields = {"topic_id": self._topic_id, **batch._asdict(), "bits": f"{batch.bits:x}"}
+        if batch.leader_epoch == NO_EPOCH:
+            del fields["leader_epoch"]
         return json.dumps(fields | more).encode()

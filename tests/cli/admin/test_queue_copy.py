@@ -431,14 +431,17 @@ def test_a_copy_counts_its_progress_and_translates_what_it_knows_of_dead_letters
     old = with_letters
     with sync.AdminClient(bootstrap_servers=old.servers) as admin:
         [letters] = admin.describe_topics([old.owned.letters])
-    checkpoint = Checkpoint(frozenset({"*.on_dead"}), 0, TopicEnds(letters.id.hex(), {0: 2}))
+    ends = TopicEnds(letters.id.hex(), {0: 2}, leader_epochs={0: 0})
+    checkpoint = Checkpoint(frozenset({"*.on_dead"}), 0, ends)
     shared_broker.create_topic(old.owned.hooks, 1)
     shared_broker.produce(old.owned.hooks, checkpoint.encoded(), CHECKPOINT_KEY)
     result, destination, progress = copy_in_process(old, new)
     assert result.source == result.destination == Counter(waiting=1, dead=1, resent=1)
     assert progress[-1] == Progress(done=3, total=3)
     letters_id = destination.topics[new.owned.letters].id.hex()
-    assert destination.checkpoint.ends == TopicEnds(letters_id, {0: 1})
+    assert destination.checkpoint.ends == TopicEnds(letters_id, {0: 1}, leader_epochs={})
+    [entry] = destination._resend_entries()
+    assert "leader_epoch" not in json.loads(entry)
 
 
 def test_a_copy_waits_for_brokers_that_learn_of_a_new_topic_late(with_letters, new, monkeypatch):

@@ -42,6 +42,18 @@ def test_a_late_result_does_not_end_the_next_claim():
     assert log.open_claim.offset == 2
 
 
+@pytest.mark.parametrize(
+    ("epoch", "end", "count"),
+    [(4, 0, 0), (4, 3 * BLOCK_OFFSETS - 1, 1), (4, 3 * BLOCK_OFFSETS, 2), (4, -1, 2), (-1, 0, 2)],
+)
+def test_a_result_counts_below_the_end_of_its_epoch_if_that_is_known(epoch, end, count):
+    log = ResendLog(b"a")
+    log.epoch_ends[BATCH.partition, 4] = end
+    append(log, log.claim(BATCH._replace(leader_epoch=epoch), ENDS))
+    append(log, log.result(log.open_claim, log.open_claim.batch))
+    assert [each for each in BATCH.offsets if (1, each) in log] == BATCH.offsets[:count]
+
+
 @pytest.mark.parametrize("value", [None, b"\xff", b"[]", b"{}", b'{"topic_id": "61"}'])
 def test_a_record_of_another_program_is_an_error(value):
     with pytest.raises(ValueError, match="offset 0"):
