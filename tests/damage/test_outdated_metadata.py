@@ -61,7 +61,8 @@ def test_a_follower_that_has_missed_joining_the_isr_rejects_a_moved_batch():
     ThreeNodes(log_flush_offset_checkpoint_interval_ms=500).run(test)
 
 
-def test_a_follower_that_has_missed_leaving_the_elr_keeps_no_diverging_batch():
+@pytest.mark.parametrize("cause", ["network", "disk"])
+def test_a_follower_that_has_missed_leaving_the_elr_keeps_no_diverging_batch(cause):
     """A flipped bit gives its batch the epoch of the leader's, which compaction has removed."""
 
     async def test(nodes):
@@ -74,15 +75,19 @@ def test_a_follower_that_has_missed_leaving_the_elr_keeps_no_diverging_batch():
         flip_last_epoch(machine, max(segments_of(machine.disk, "orders-0")), 0x01)
         await nodes.until(lambda: nodes.replica(leader).is_leader)
         await nodes.start(follower)
-        cut_off(nodes, controller, follower)
+        if cause == "disk":
+            machine.hang_disk()
+        else:
+            cut_off(nodes, controller, follower)
         await set_min_isr(nodes, 1)
         for _ in range(8):
             await nodes.producer.send_and_wait("orders", b"newer", key=b"10")
         await nodes.until(lambda: nodes.replica(leader).cleaned_offset > 11)
-        await nodes.until(lambda: nodes.replica(follower).is_suspended)
+        assert not nodes.replica(follower).is_suspended
         heal(nodes, follower, leader)
         await nodes.checks(2)
         assert nodes.replica(follower).elections.elr == (follower,)
+        machine.release_disk()
         nodes.loop.network.heal_all()
         await nodes.until(lambda: follower in nodes.replica(leader).isr)
         assert b"other" not in stored(machine.disk)
