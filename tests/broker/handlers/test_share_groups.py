@@ -30,7 +30,7 @@ from ...waiting import until
 from .. import permission_table as table
 from ..clusters import Cluster
 from ..in_process import ServedNode, as_after_kill, batch_of, serving
-from .other_brokers import OTHER, register
+from .other_brokers import OTHER, change, register
 from .share_member import (
     GROUP,
     ShareMember,
@@ -219,6 +219,22 @@ async def test_repeated_names_do_not_multiply_the_work_of_a_description(node, mo
     everything = DescribeShareGroupOffsetsRequestGroup(group_id=GROUP, topics=None)
     response = await node.call(DescribeShareGroupOffsetsRequest(groups=[everything] * 3))
     assert (len(response.groups), asked) == (1, [0, 0])
+
+
+async def test_a_state_that_is_deleted_during_a_description_is_not_started(node, monkeypatch):
+    async def summarize_and_delete(groups, group_id, partition):
+        summary = await summarize(groups, group_id, partition)
+        assert await states.delete(key) is ErrorCode.NONE
+        return summary
+
+    summarize, states = share_groups.ShareGroups.summarize, persister_of(node)
+    key = SharePartitionKey(GROUP, await node.create("jobs"), 0)
+    await alter_offsets(node, jobs={0: 0})
+    await states.read(key, 0)
+    change(node, "jobs", leader=1)  # Only a state of an earlier leader epoch is read again.
+    monkeypatch.setattr(share_groups.ShareGroups, "summarize", summarize_and_delete)
+    [found] = (await describe_offsets(node, jobs=[0])).topics[0].partitions
+    assert (found.error_code, found.start_offset, found.lag) == (ErrorCode.NONE, *NOT_STARTED)
 
 
 async def test_a_deleted_group_leaves_nothing_behind(node: ServedNode) -> None:

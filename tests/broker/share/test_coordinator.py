@@ -12,6 +12,7 @@ from minikafka.broker.share.state import SharePartitionKey, ShareState, ShareSum
 from minikafka.protocol.api.create_topics import CreateTopicsRequest, CreateTopicsRequestTopic
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.primitives import NO_EPOCH
 
 from ...parts import parts_of
 from ...waiting import until
@@ -88,6 +89,18 @@ async def test_concurrent_changes_of_a_state_lose_nothing(node: ServedNode) -> N
     writes = [states.write(key, 0, 0, 0, [each]) for each in SCATTERED[:3]]
     assert await asyncio.gather(*writes) == [NONE] * 3
     assert await states.read(key, 0) == ShareState(0, 0, 0, SCATTERED[:3])
+
+
+async def test_only_the_read_of_a_leader_appends_a_record(tmp_path) -> None:
+    async with serving(tmp_path, share_coordinator_state_topic_num_partitions=1) as node:
+        key, states = SharePartitionKey("g", await node.create("jobs"), 0), persister_of(node.node)
+        await write_state(states, key)
+        log = node.partition(SHARE_STATE_TOPIC).log
+        end_offset = log.log_end_offset
+        assert await states.read(key, NO_EPOCH) == WRITTEN
+        assert log.log_end_offset == end_offset
+        assert await states.read(key, WRITTEN.leader_epoch) == WRITTEN
+        assert log.log_end_offset == end_offset + 1
 
 
 async def test_a_state_ends_with_its_topic(node: ServedNode) -> None:
