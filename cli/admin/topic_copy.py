@@ -265,8 +265,7 @@ async def _copy_queues(
         checking = (checked_queue(each, bootstrap, destination) for each in topics)
         for queue in [await stack.enter_async_context(each) for each in checking]:
             offsets = await copy_queue(queue, reporter)
-            groups = await _committed(source, list(offsets))
-            others = {e: found for e, found in groups.items() if e.name not in queue.owned.groups}
+            others = await _committed(source, list(offsets), queue.owned.groups)
             if count := await _commit(target, others, offsets, reporter):
                 reporter.say(f"copied the offsets of {counted(count, 'other group')}")
 
@@ -391,15 +390,16 @@ async def _set_timestamp_types(target: AdminClient, wanted: Mapping[str, str]) -
         await target.incremental_alter_configs(changes)
 
 
-async def _committed(source: AdminClient, partitions: Sequence[TopicPartition]) -> Groups:
-    """Return the groups with committed offsets for these partitions.
+async def _committed(
+    source: AdminClient, partitions: Sequence[TopicPartition], left_out: Iterable[str] = ()
+) -> Groups:
+    """Return the groups with committed offsets for these partitions, except those `left_out`.
 
     A commit for records that the source has lost moves back to where the new records begin.
     """
     listed = [Group(each.group_id, is_share_group(each)) for each in await source.list_groups()]
-    found = {
-        group: await read_offsets(source, *group) for group in listed if group.name != COPY_GROUP
-    }
+    skipped = {COPY_GROUP, *left_out}
+    found = {each: await read_offsets(source, *each) for each in listed if each.name not in skipped}
     wanted = set(partitions)
     groups = {
         group: {each: offset for each, offset in offsets.items() if each in wanted}
@@ -407,10 +407,28 @@ async def _committed(source: AdminClient, partitions: Sequence[TopicPartition]) 
     }
     ends = await source.list_offsets({e: LATEST for offsets in groups.values() for e in offsets})
     return {
-        group: {**offsets, **await without_lost(source, offsets, ends)}
+        group: _moved_back(group, offsets, await without_lost(source, offsets, ends))
         for group, offsets in groups.items()
         if offsets
     }
+
+
+def _moved_back(group: Group, offsets: Offsets, corrected: Offsets) -> Offsets:
+    """Return the offsets with their corrections, and warn of each one.
+
+    The commit of a client that sends a wrong leader epoch looks like one for lost records.
+    """
+    for name, commit in corrected.items():
+        if commit.offset < offsets[name].offset:
+            click.echo(
+                f"warning: group {group.name!r} has committed offset {offsets[name].offset} of "
+                f"{name.topic}-{name.partition} with leader epoch {offsets[name].leader_epoch}, "
+                f"which ends at offset {commit.offset}, so the copy takes that offset. Either the "
+                "source has lost records, or the group's client commits a wrong epoch: in that "
+                "case, run `minikafka group reset-offsets` at the destination",
+                err=True,
+            )
+    return {**offsets, **corrected}
 
 
 async def _prepare(

@@ -243,10 +243,49 @@ def test_a_copied_group_skips_no_record_that_has_the_offset_of_a_lost_one(
             source.alter_group_offsets(group, {partition: OffsetAndMetadata(offset, "", 0)})
     lose_records(broker, partition.topic, first=4)
     send(here, partition.topic, 0)
-    assert minikafka("topic", "copy", partition.topic, "-b", here, "--to", there).status == 0
+    outcome = minikafka("topic", "copy", partition.topic, "-b", here, "--to", there)
+    assert outcome.status == 0
+    [warning] = outcome.err.splitlines()
+    assert "'beyond'" in warning
     with AdminClient(bootstrap_servers=there) as target:
         found = [target.list_group_offsets(e)[partition].offset for e in ("behind", "beyond")]
     assert found == [3, 4]
+
+
+def test_a_group_beyond_the_end_of_the_source_is_copied_to_the_end(
+    minikafka: Command, shared_broker: Broker, broker: Broker
+) -> None:
+    here, there = shared_broker.bootstrap_servers, broker.bootstrap_servers
+    partition = TopicPartition("overtaken", 0)
+    minikafka("topic", "create", partition.topic, "-b", here)
+    send(here, partition.topic, 0)
+    commits = {"far": OffsetAndMetadata(100), "unknown-epoch": OffsetAndMetadata(4, "", 99)}
+    with AdminClient(bootstrap_servers=here) as source:
+        for group, commit in commits.items():
+            source.alter_group_offsets(group, {partition: commit})
+    outcome = minikafka("topic", "copy", partition.topic, "-b", here, "--to", there)
+    assert (outcome.status, outcome.err) == (0, "")
+    with AdminClient(bootstrap_servers=there) as target:
+        for group in commits:
+            assert target.list_group_offsets(group) == {partition: OffsetAndMetadata(4)}
+
+
+@pytest.mark.parametrize("side", ["source", "destination"])
+def test_a_second_copy_continues_after_the_last_copied_record_was_deleted(
+    minikafka: Command, shared_broker: Broker, broker: Broker, side: str
+) -> None:
+    here, there = shared_broker.bootstrap_servers, broker.bootstrap_servers
+    partition = TopicPartition(f"emptied-{side}", 0)
+    copy = ("topic", "copy", partition.topic, "-b", here, "--to", there)
+    minikafka("topic", "create", partition.topic, "-b", here, "-c", "retention.ms=-1")
+    send(here, partition.topic, 0)
+    assert minikafka(*copy).status == 0
+    with AdminClient(bootstrap_servers=here if side == "source" else there) as admin:
+        admin.delete_records({partition: len(RECORDS)})
+    send(here, partition.topic, 0)
+    outcome = minikafka(*copy)
+    assert (outcome.status, outcome.err) == (0, "")
+    assert records(minikafka, there, partition.topic)[-1]["offset"] == 2 * len(RECORDS) - 1
 
 
 def test_topics_with_other_records_are_rejected(
