@@ -393,10 +393,7 @@ async def _set_timestamp_types(target: AdminClient, wanted: Mapping[str, str]) -
 async def _committed(
     source: AdminClient, partitions: Sequence[TopicPartition], left_out: Iterable[str] = ()
 ) -> Groups:
-    """Return the groups with committed offsets for these partitions, except those `left_out`.
-
-    A commit for records that the source has lost moves back to where the new records begin.
-    """
+    """Return the groups with committed offsets for these partitions, except those `left_out`."""
     listed = [Group(each.group_id, is_share_group(each)) for each in await source.list_groups()]
     skipped = {COPY_GROUP, *left_out}
     found = {each: await read_offsets(source, *each) for each in listed if each.name not in skipped}
@@ -406,29 +403,26 @@ async def _committed(
         for group, offsets in found.items()
     }
     ends = await source.list_offsets({e: LATEST for offsets in groups.values() for e in offsets})
-    return {
-        group: _moved_back(group, offsets, await without_lost(source, offsets, ends))
-        for group, offsets in groups.items()
-        if offsets
-    }
+    for group, offsets in groups.items():
+        _warn_of_lost(group, offsets, await without_lost(source, offsets, ends))
+    return {group: offsets for group, offsets in groups.items() if offsets}
 
 
-def _moved_back(group: Group, offsets: Offsets, corrected: Offsets) -> Offsets:
-    """Return the offsets with their corrections, and warn of each one.
+def _warn_of_lost(group: Group, offsets: Offsets, corrected: Offsets) -> None:
+    """Warn of each commit that is beyond the end of its leader epoch.
 
-    The commit of a client that sends a wrong leader epoch looks like one for lost records.
+    It is copied as it is, because some programs commit a constant epoch, although nothing is lost.
     """
     for name, commit in corrected.items():
         if commit.offset < offsets[name].offset:
             click.echo(
                 f"warning: group {group.name!r} has committed offset {offsets[name].offset} of "
                 f"{name.topic}-{name.partition} with leader epoch {offsets[name].leader_epoch}, "
-                f"which ends at offset {commit.offset}, so the copy takes that offset. Either the "
-                "source has lost records, or the group's client commits a wrong epoch: in that "
-                "case, run `minikafka group reset-offsets` at the destination",
+                f"which ends at offset {commit.offset}. If the source has lost records, the group "
+                "has not read those in between: move it back with `minikafka group reset-offsets` "
+                "at the destination",
                 err=True,
             )
-    return {**offsets, **corrected}
 
 
 async def _prepare(

@@ -230,7 +230,7 @@ def test_a_second_copy_is_rejected_after_a_power_failure_has_lost_copied_records
     assert "lost" in outcome.err
 
 
-def test_a_copied_group_skips_no_record_that_has_the_offset_of_a_lost_one(
+def test_a_group_beyond_the_end_of_its_leader_epoch_is_copied_with_a_warning(
     minikafka: Command, shared_broker: Broker, broker: Broker
 ) -> None:
     here, there = broker.bootstrap_servers, shared_broker.bootstrap_servers
@@ -249,7 +249,7 @@ def test_a_copied_group_skips_no_record_that_has_the_offset_of_a_lost_one(
     assert "'beyond'" in warning
     with AdminClient(bootstrap_servers=there) as target:
         found = [target.list_group_offsets(e)[partition].offset for e in ("behind", "beyond")]
-    assert found == [3, 4]
+    assert found == [3, 6]
 
 
 def test_a_group_beyond_the_end_of_the_source_is_copied_to_the_end(
