@@ -55,6 +55,7 @@ from ..lifecycle.tasks import BackgroundTask, task_error
 from ..network.metadata import MAX_BACKOFF_MS
 from ..network.network import Lane, Network, Signal, Wakeup
 from ..network.reactions import FETCH, OFFSET_FOR_LEADER_EPOCH, Reaction, Reactions
+from ..network.requests import epoch_request
 from .positions import Positions, PositionSettings
 from .subscription import (
     AbortedTransactions,
@@ -63,7 +64,7 @@ from .subscription import (
     RecordDecoder,
     Subscription,
 )
-from .truncation import can_check, epoch_request, leader_epoch, must_check
+from .truncation import can_check, leader_epoch, must_check
 
 log = logging.getLogger(__name__)
 
@@ -367,10 +368,9 @@ class Fetcher:
         """Request the end offsets of these positions' epochs."""
         metadata = self._network.metadata
         timeout_ms = self._network.settings.request_timeout_ms
+        request = epoch_request(metadata, {state.name: state.position_epoch for state in states})
         try:
-            answer = connection.submit(
-                epoch_request(metadata, states), OffsetForLeaderEpochResponse, timeout_ms
-            )
+            answer = connection.submit(request, OffsetForLeaderEpochResponse, timeout_ms)
         except NetworkException:
             return  # the connection's end wakes this task again
         asked = {

@@ -11,20 +11,14 @@ fetches, it asks the new leader for the end offset of its position's epoch.
 A position without an epoch, from `seek` or from a broker before Kafka 2.4, is not checked.
 """
 
-from collections.abc import Iterable
 from typing import Final
 
-from ...protocol.api.offset_for_leader_epoch import (
-    OffsetForLeaderEpochRequest,
-    OffsetForLeaderEpochRequestPartition,
-    OffsetForLeaderEpochRequestTopic,
-)
+from ...protocol.api.offset_for_leader_epoch import OffsetForLeaderEpochRequest
 from ...protocol.primitives import NO_EPOCH
 from ...transport.connection import Connection
 from ..network.metadata import Metadata
 from .subscription import PartitionState
 
-CONSUMER_REPLICA_ID: Final = -1
 _FIRST_VERSION: Final = 3
 """As in Kafka's Java client: version 2 needs the right to change the cluster."""
 
@@ -48,21 +42,3 @@ def can_check(connection: Connection) -> bool:
     if not connection.serves(OffsetForLeaderEpochRequest):
         return False
     return connection.version_of(OffsetForLeaderEpochRequest) >= _FIRST_VERSION
-
-
-def epoch_request(
-    metadata: Metadata, states: Iterable[PartitionState]
-) -> OffsetForLeaderEpochRequest:
-    """Make the request for the end offsets of these positions' epochs."""
-    topics: dict[str, OffsetForLeaderEpochRequestTopic] = {}
-    for state in states:
-        name, index = state.name
-        topic = topics.setdefault(name, OffsetForLeaderEpochRequestTopic(topic=name, partitions=[]))
-        topic.partitions.append(
-            OffsetForLeaderEpochRequestPartition(
-                partition=index,
-                current_leader_epoch=leader_epoch(metadata, state),
-                leader_epoch=state.position_epoch,
-            )
-        )
-    return OffsetForLeaderEpochRequest(replica_id=CONSUMER_REPLICA_ID, topics=list(topics.values()))

@@ -34,6 +34,7 @@ from ...protocol.primitives import NO_EPOCH
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import KafkaTimeout, last_error, reason_of
+from .metadata import Metadata
 from .network import ANY_NODE, CONNECT_MS, CONTROLLER, Network
 from .outcome import Outcome
 from .reactions import ADMIN, ADMIN_CHANGE, LIST_OFFSETS, OFFSET_FOR_LEADER_EPOCH, Reactions
@@ -41,6 +42,7 @@ from .reactions import ADMIN, ADMIN_CHANGE, LIST_OFFSETS, OFFSET_FOR_LEADER_EPOC
 EARLIEST: Final = EARLIEST_TIMESTAMP
 LATEST: Final = LATEST_TIMESTAMP
 NO_OFFSET: Final = -1
+CONSUMER_REPLICA_ID: Final = -1
 PRESENT_EPOCH: Final = -2
 """Stands for the epoch of the present leader; it is never sent."""
 
@@ -178,7 +180,7 @@ async def epoch_end_offsets(
     async def query_leader(
         leader: int, part: dict[TopicPartition, int], left_ms: int
     ) -> PartitionResults[int]:
-        request = _epoch_request(network, part)
+        request = epoch_request(network.metadata, part)
         response = await network.request(request, OffsetForLeaderEpochResponse, left_ms, leader)
         results = (
             (TopicPartition(topic.topic, each.partition), each.error_code, each.end_offset)
@@ -190,12 +192,13 @@ async def epoch_end_offsets(
     return await query_leaders(network, "OffsetForLeaderEpoch", epochs, timeout_ms, query_leader)
 
 
-def _epoch_request(
-    network: Network, epochs: Mapping[TopicPartition, int]
+def epoch_request(
+    metadata: Metadata, epochs: Mapping[TopicPartition, int]
 ) -> OffsetForLeaderEpochRequest:
+    """Make the request for the end offsets of these leader epochs, or of PRESENT_EPOCH."""
     topics: dict[str, OffsetForLeaderEpochRequestTopic] = {}
     for (name, index), epoch in epochs.items():
-        known = network.metadata.partition(name, index)
+        known = metadata.partition(name, index)
         present = NO_EPOCH if known is None else known.leader_epoch
         topic = topics.setdefault(name, OffsetForLeaderEpochRequestTopic(topic=name, partitions=[]))
         topic.partitions.append(
@@ -205,7 +208,7 @@ def _epoch_request(
                 leader_epoch=present if epoch == PRESENT_EPOCH else epoch,
             )
         )
-    return OffsetForLeaderEpochRequest(replica_id=-1, topics=list(topics.values()))
+    return OffsetForLeaderEpochRequest(replica_id=CONSUMER_REPLICA_ID, topics=list(topics.values()))
 
 
 async def query_leaders(
