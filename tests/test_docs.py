@@ -241,6 +241,7 @@ def decisions() -> str:
 def source_tree() -> str:
     """The packages, and those in broker and client, with their docstrings; higher layers first."""
     tool = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]
+    tool |= tomllib.loads((ROOT / ".ci/imports.toml").read_text())["tool"]
     layers = [
         f"{container}.{name}"
         for contract in tool["importlinter"]["contracts"]

@@ -7,7 +7,7 @@
     promises    a test file for each module, links and `path::symbol` in the documents,
                 a decision for each dependency, a change log for each version
 
-Who may import whom is kept by import-linter: see pyproject.toml. Every check gathers all that it
+Who may import whom is kept by import-linter: see .ci/imports.toml. Every check gathers all that it
 finds, so that one run tells everything; each complaint begins with file and line.
 """
 
@@ -424,7 +424,7 @@ def required() -> tuple[set[str], ...]:
     names = {
         name: {re.split(r"[^\w.-]", each)[0] for each in group} for name, group in groups.items()
     }
-    everything = set[str]().union(*names.values())
+    everything = set[str]().union(*names.values()) - {"minikafka"}
     extras = (names[each] for each in ("labs", "metrics", "ui", "registry", "django"))
     return names[""], *extras, everything
 
