@@ -25,6 +25,7 @@ import pytest
 import minikafka
 from minikafka import KafkaError, NewTopic, RebalanceListener, RecordMetadata, TopicPartition, sync
 from minikafka.client import cluster
+from minikafka.client.blocking import record_future
 from minikafka.client.blocking import sync as client_sync
 from minikafka.client.blocking.background_loop import background_loop
 from minikafka.client.errors import CannotConnect, ClientNotRunning, KafkaTimeout
@@ -245,7 +246,7 @@ def test_callbacks_may_need_the_lock_of_a_sender_and_call_the_producer(shared_br
 
 
 def test_records_are_delivered_after_ctrl_c_has_left_a_waiter_locked(shared_broker, monkeypatch):
-    monkeypatch.setattr(client_sync, "FUTURE_WAIT_S", 0.01)
+    monkeypatch.setattr(record_future, "FUTURE_WAIT_S", 0.01)
     create(shared_broker, "sync-waiter")
     with Producer(bootstrap_servers=shared_broker.bootstrap_servers, linger_ms=60_000) as producer:
         first = producer.send("sync-waiter", b"0")
@@ -383,7 +384,8 @@ def interrupts() -> Iterator[Callable[[], object]]:
     random = Random(1)
 
     def interrupt(_: int, frame: Any) -> None:
-        if any(each.f_globals is vars(client_sync) for each, _ in traceback.walk_stack(frame)):
+        packages = (each.f_globals.get("__package__") for each, _ in traceback.walk_stack(frame))
+        if client_sync.__package__ in packages:
             raise Interrupt
 
     before = signal.signal(signal.SIGALRM, interrupt)

@@ -1,0 +1,131 @@
+"""The blocking view of a cluster, its topics and their partitions; see `sync.py`."""
+
+from collections.abc import (
+    Mapping,
+)
+from typing import Any, Self
+
+from .. import cluster
+from ..cluster import Broker, Topics
+from ..options.config import options_of
+from .background_loop import BackgroundLoop, background_loop
+from .wrappers import blocking, finishing, iterating, same_options, starting
+
+
+class Cluster:
+    """A read-only view of a cluster."""
+
+    @same_options(cluster.Cluster)
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        self.asyncio_client = cluster.Cluster(*args, **kwargs)
+        self.background = background_loop()
+
+    @classmethod
+    def from_config(cls, config: Mapping[str, object]) -> Self:
+        """Create a cluster view from options with Java names, as strings or typed (see config).
+
+        Raises ValueError for an option that is unknown or not supported.
+        """
+        return cls(**options_of(cls, config))
+
+    start = starting(cluster.Cluster.start)
+    __enter__ = starting(cluster.Cluster.__aenter__)
+    close = finishing(cluster.Cluster.close)
+    __exit__ = finishing(cluster.Cluster.__aexit__)
+
+    @property
+    def id(self) -> str | None:
+        """The cluster's id; None if the broker does not send it."""
+        return self.asyncio_client.id
+
+    @property
+    def brokers(self) -> tuple[Broker, ...]:
+        """The live brokers, in order of id."""
+        return self.asyncio_client.brokers
+
+    @property
+    def topics(self) -> "Topics[Topic]":
+        """All topics, including internal ones."""
+        topics = self.asyncio_client.topics.items()
+        return Topics((name, Topic(view, self.background)) for name, view in topics)
+
+    refresh = blocking(cluster.Cluster.refresh)
+    offsets = blocking(cluster.Cluster.offsets)
+    groups = blocking(cluster.Cluster.groups)
+    node_events = blocking(cluster.Cluster.node_events)
+    share_windows = blocking(cluster.Cluster.share_windows)
+    security_report = blocking(cluster.Cluster.security_report)
+    storage_report = blocking(cluster.Cluster.storage_report)
+    events = iterating(cluster.Cluster.events)
+
+
+class Topic:
+    """A topic and its partitions."""
+
+    def __init__(self, view: cluster.Topic, background: "BackgroundLoop") -> None:
+        """Created by a Cluster."""
+        self._view = view
+        self._background = background
+
+    @property
+    def name(self) -> str:
+        """The name of the topic."""
+        return self._view.name
+
+    @property
+    def id(self) -> bytes:
+        """The topic's id: 16 bytes, zeros if unknown; a recreated topic has another id."""
+        return self._view.id
+
+    @property
+    def is_internal(self) -> bool:
+        """Whether the cluster itself uses this topic, such as __consumer_offsets."""
+        return self._view.is_internal
+
+    @property
+    def partitions(self) -> "tuple[Partition, ...]":
+        """The partitions, in order of index."""
+        return tuple(Partition(each, self._background) for each in self._view.partitions)
+
+
+class Partition:
+    """A partition: its replicas, their offsets and their segments."""
+
+    def __init__(self, view: cluster.Partition, background: "BackgroundLoop") -> None:
+        """Created by a Topic."""
+        self.asyncio_client = view
+        self.background = background
+
+    @property
+    def topic(self) -> str:
+        """The name of the topic."""
+        return self.asyncio_client.topic
+
+    @property
+    def index(self) -> int:
+        """The index of the partition in its topic."""
+        return self.asyncio_client.index
+
+    @property
+    def leader(self) -> int | None:
+        """The id of the leader; None if there is none."""
+        return self.asyncio_client.leader
+
+    @property
+    def leader_epoch(self) -> int:
+        """The number of leader changes so far; -1 if the broker does not send it."""
+        return self.asyncio_client.leader_epoch
+
+    @property
+    def replicas(self) -> tuple[int, ...]:
+        """The ids of the brokers with a replica, including those that still have to create it."""
+        return self.asyncio_client.replicas
+
+    @property
+    def in_sync_replicas(self) -> tuple[int, ...]:
+        """The ids of the brokers whose replicas have all acknowledged records."""
+        return self.asyncio_client.in_sync_replicas
+
+    offsets = blocking(cluster.Partition.offsets)
+    segments = blocking(cluster.Partition.segments)
+    movements = blocking(cluster.Partition.movements)

@@ -1,0 +1,153 @@
+"""The blocking share consumer; see `sync.py`."""
+
+import functools
+import sys
+import threading
+import weakref
+from collections.abc import (
+    Iterable,
+    Iterator,
+    Mapping,
+)
+from itertools import chain
+from typing import Any, Self
+
+from ...protocol.topic_partition import TopicPartition
+from .. import share_consumer
+from ..errors import KafkaError
+from ..lifecycle.process_end import MainProgram
+from ..options.config import options_of
+from ..record import ShareRecord
+from .background_loop import background_loop
+from .consumer import FOR_EVER_MS
+from .wrappers import finishing, in_loop, same_options, starting
+
+
+class _AsyncioShareConsumer(share_consumer.ShareConsumer):
+    """The share consumer behind a blocking one; its takers are threads, not tasks."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._program = MainProgram()
+        self._thread = threading.local()
+        self._creator = self.taker()
+
+    def taker(self) -> object:
+        """Return a weak reference that stands for the calling thread, and ends with it."""
+        self._program.note_caller()
+        return weakref.ref(vars(self._thread).setdefault("token", lambda: None))
+
+    async def getone_for(self, taker: object, timeout_ms: int | None, loop: object) -> ShareRecord:
+        """`getone` for a thread."""
+        return await self._getone(taker, timeout_ms, loop)
+
+    async def getmany_for(
+        self, taker: object, timeout_ms: int, max_records: int | None
+    ) -> dict[TopicPartition, list[ShareRecord]]:
+        """`getmany` for a thread."""
+        return await self._getmany(taker, timeout_ms, max_records)
+
+    async def commit_for(self, taker: object) -> dict[TopicPartition, KafkaError]:
+        """`commit` for a thread."""
+        return await self._commit(taker)
+
+    async def close_for(self, taker: object) -> None:
+        """Close; `taker` has processed its records, if there is one."""
+        await self._close(taker)
+
+    def release(self, records: Iterable[ShareRecord]) -> None:
+        """Undo a call whose records the program never got."""
+        for record in filter(self.holds, records):
+            self.acknowledge(record, "release")
+
+    def _has_succeeded(self, taker: Any) -> bool | None:
+        """It is unknown how a thread has ended."""
+        return None if taker() is not None else False
+
+    async def _end(self) -> None:
+        """Close as at the end of a `with` block around the whole program."""
+        await self.close_for(self._creator if self._program.is_finished else None)
+
+
+_acknowledge = in_loop(share_consumer.ShareConsumer.acknowledge)
+_close_for = finishing(_AsyncioShareConsumer.close_for)
+
+
+class ShareConsumer:
+    """Reads records as a member of a share group; each thread acknowledges only its own."""
+
+    @same_options(share_consumer.ShareConsumer)
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        self.asyncio_client = _AsyncioShareConsumer(*args, **kwargs)
+        self.background = background_loop()
+
+    @classmethod
+    def from_config(cls, config: Mapping[str, object], *topics: str) -> Self:
+        """Create a share consumer from options with Java names, as strings or typed (see config).
+
+        Raises ValueError for an option that is unknown or not supported.
+        """
+        return cls(*topics, **options_of(cls, config))
+
+    start = starting(share_consumer.ShareConsumer.start)
+    __enter__ = starting(share_consumer.ShareConsumer.__aenter__)
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        """Close; after an error, do not accept records that the program may not have finished."""
+        _close_for(self, None if error else self.asyncio_client.taker())
+
+    def close(self) -> None:
+        """Send the acknowledgements, release all other records, leave the group and disconnect.
+
+        In implicit mode, this accepts the records from this thread's last `getone` or `getmany`,
+        but not during an exception, as in `finally`.
+        """
+        self.__exit__(*sys.exc_info())
+
+    def __iter__(self) -> Iterator[ShareRecord]:
+        """Yield records without end; the one at which a loop is left is not accepted implicitly."""
+        return iter(functools.partial(self._getone, FOR_EVER_MS, object()), None)
+
+    def getone(self, timeout_ms: int | None = None) -> ShareRecord:
+        """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
+        return self._getone(timeout_ms, None)
+
+    def getmany(
+        self, timeout_ms: int = 0, max_records: int | None = None
+    ) -> dict[TopicPartition, list[ShareRecord]]:
+        """Fetch records and return them by partition; wait up to `timeout_ms` for the first one.
+
+        Returns at most `max_records`, by default max_poll_records. The dict is empty if no records
+        arrive.
+        """
+        wrapped = self.asyncio_client
+        call = wrapped.getmany_for(wrapped.taker(), timeout_ms, max_records)
+        return self.background.run(call, lambda batches: wrapped.release(chain(*batches.values())))
+
+    def acknowledge(
+        self, record: ShareRecord, kind: share_consumer.AcknowledgeType = "accept"
+    ) -> None:
+        """Accept, release or reject a record, or renew its lock; `commit` returns the errors."""
+        _acknowledge(self, record, kind)
+
+    def commit(self) -> dict[TopicPartition, KafkaError]:
+        """Wait for all acknowledgements; in implicit mode, first accept this thread's records.
+
+        Returns an error for each partition in which one has failed since the last commit.
+        """
+        return self.background.run(self.asyncio_client.commit_for(self.asyncio_client.taker()))
+
+    @property
+    def lock_timeout_ms(self) -> int | None:
+        """How long the group locks a record; None before the first fetch."""
+        return self.asyncio_client.lock_timeout_ms
+
+    subscribe = in_loop(share_consumer.ShareConsumer.subscribe)
+    subscription = in_loop(share_consumer.ShareConsumer.subscription)
+    assignment = in_loop(share_consumer.ShareConsumer.assignment)
+    holds = in_loop(share_consumer.ShareConsumer.holds)
+
+    def _getone(self, timeout_ms: int | None, loop: object) -> ShareRecord:
+        wrapped = self.asyncio_client
+        call = wrapped.getone_for(wrapped.taker(), timeout_ms, loop)
+        return self.background.run(call, lambda record: wrapped.release([record]))
