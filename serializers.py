@@ -5,6 +5,7 @@ from .client.serializers import (
     json_serializer,
     msgpack_deserializer,
     msgpack_serializer,
+    pure,
     utf8_deserializer,
     utf8_serializer,
 )
@@ -14,6 +15,7 @@ __all__ = [
     "json_serializer",
     "msgpack_deserializer",
     "msgpack_serializer",
+    "pure",
     "utf8_deserializer",
     "utf8_serializer",
 ]
