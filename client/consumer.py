@@ -20,10 +20,10 @@ Invariants: records of a partition come in ascending order of offset. `position`
 the last returned record. Every wait has a time limit, except that of `async for`.
 """
 
-import asyncio
 import logging
 import sys
 import time
+from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from random import Random, SystemRandom
 from types import TracebackType
@@ -604,7 +604,7 @@ class Consumer(Client[ConsumerSession]):
         self._feed.is_interrupted = False
         if self._since_yield >= RECORDS_BETWEEN_YIELDS:
             self._since_yield = 0
-            await asyncio.sleep(0)
+            await sleep(0)
         state = None
         try:
             while not self._feed.is_interrupted:

@@ -26,6 +26,7 @@ import asyncio
 import contextlib
 import logging
 import time
+from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from functools import partial
@@ -360,7 +361,7 @@ class Producer(Client["_Running"]):
             if result == BATCH_FULL:
                 self._partitioner.batch_full(topic)
                 # Let the sender run, since a loop of sends would fill the buffer first.
-                await asyncio.sleep(0)
+                await sleep(0)
         return delivery
 
     async def send_and_wait(
@@ -432,7 +433,7 @@ class Producer(Client["_Running"]):
             raise _wrong_type(topic, key, value, error) from error
         if result == BATCH_FULL:
             self._partitioner.batch_full(topic)
-            await asyncio.sleep(0)
+            await sleep(0)
         return delivery
 
     async def flush(self, timeout: float | None = None) -> None:

@@ -1,6 +1,7 @@
 """Reads a known range of offsets with a consumer that has no group."""
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing
 from dataclasses import dataclass
@@ -176,7 +177,7 @@ class Scan:
                     while self._wants(name) and (records := await anext(batches, None)):
                         yield records
                         progress.done = before + records[-1].offset + 1 - offsets.start
-                        await asyncio.sleep(0)  # The consumer may have many more at hand.
+                        await sleep(0)  # The consumer may have many more at hand.
                 self._positions[name], progress.done = offsets.stop, before + len(offsets)
 
     async def _unread(self) -> dict[TopicPartition, range]:

@@ -21,6 +21,7 @@ import asyncio
 import logging
 import sys
 import threading
+from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
 from functools import partial
 from itertools import groupby
@@ -357,7 +358,7 @@ class ShareConsumer(Client[ShareParts]):
         # The calls of one `gather` must all get here before the first one takes its records.
         if _is_other_task(taker) or network.now_ms() >= self._yield_at_ms:
             self._yield_at_ms = network.now_ms() + YIELD_EVERY_MS
-            await asyncio.sleep(0)
+            await sleep(0)
         may_fetch, overdue_ms = True, 0
         while self._running is running:
             if fetcher.errors:

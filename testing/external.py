@@ -4,10 +4,9 @@ Each test deletes all topics and groups. So the cluster must be empty at first: 
 environment variable must not cost a user the topics of a cluster that is in use.
 """
 
-import time
 from typing import TYPE_CHECKING, Final, Self
 
-from ..client.work.real_time import monotonic_s
+from ..client.work.real_time import block_for, monotonic_s
 from ..protocol.errors import ErrorCode, KafkaError
 from .kafka import Kafka
 
@@ -67,7 +66,7 @@ class ExternalKafka(Kafka):
                     raise TimeoutError(
                         f"the cluster did not delete all topics within {DELETION_TIMEOUT_S:.0f} s"
                     )
-                time.sleep(DELETION_POLL_S)
+                block_for(DELETION_POLL_S)
 
 
 def _delete_group_options(admin: "AdminClient") -> None:

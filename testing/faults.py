@@ -10,10 +10,9 @@ The brokers of a cluster share `cluster.faults`: a fault then begins in all of t
 
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
-from time import sleep
 from typing import Any, Final, Literal, Self, TypeAlias, cast
 
-from ..client.work.real_time import monotonic_s
+from ..client.work.real_time import block_for, monotonic_s
 from .controlled_node import ControlledNode
 from .notices import warn
 
@@ -134,7 +133,7 @@ class Redelivery(Fault):
         while not self.fired:
             if self._has_ended or monotonic_s() >= deadline_s:
                 raise TimeoutError("; ".join(self.explain()))
-            sleep(POLL_S)
+            block_for(POLL_S)
 
     def explain(self) -> list[str]:
         """Return a sentence about each group."""

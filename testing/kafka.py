@@ -12,11 +12,10 @@ test.
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from functools import cached_property
-from time import sleep
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from ..client.options.security_options import security_options_of
-from ..client.work.real_time import monotonic_s
+from ..client.work.real_time import block_for, monotonic_s
 from .forked_process import fork_server
 from .own_client import CLIENT_ID
 
@@ -126,7 +125,7 @@ class Kafka(ABC):
                 return found
             if monotonic_s() > end_s:
                 raise TimeoutError(f"topic {topic!r} has {len(found)} records, not {count}")
-            sleep(WAIT_S)
+            block_for(WAIT_S)
 
     def _read(
         self, topic: str, end_s: float, isolation_level: "IsolationLevel"

@@ -17,7 +17,7 @@ from datetime import timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
-from ..client.work.real_time import monotonic_s
+from ..client.work.real_time import block_for, monotonic_s
 from .clock_file import read_ahead_s, write_ahead_s
 from .controlled_node import ControlledNode
 from .kafka import Kafka
@@ -195,7 +195,7 @@ class ControlledKafka(Kafka):
                 if not progress["offset"]:  # A new controller is being elected.
                     if monotonic_s() > end_s:
                         raise TimeoutError("the cluster has no controller: start more brokers")
-                    time.sleep(0.05)
+                    block_for(0.05)
 
     @contextmanager
     def _held(self, *, replicated: bool = False) -> Generator[dict[str, int]]:

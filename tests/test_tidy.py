@@ -3,7 +3,7 @@
     size        columns of a line
     words       docstrings, forbidden names, nothing left for later
     shape       relative imports without cycles, PURE modules, empty doors (`__init__.py`) that list
-                their modules, the list of packages
+                their modules, the list of packages, no function that users' tests replace
     promises    a test file for each module, links and `path::symbol` in the documents,
                 a decision for each dependency, a change log for each version
 
@@ -52,6 +52,17 @@ MAX_COLUMNS = 100
 FORBIDDEN_NAMES = {"common", "helper", "helpers", "misc", "util", "utils"}
 LEFT_FOR_LATER = re.compile(r"\b(TOD[O]|FIXM[E]|XX[X]|NotImplementedErro[r])\b")  # not itself
 OUTSIDE_WORLD = {"asyncio", "os", "pathlib", "random", "socket", "threading", "time", "uvloop"}
+
+IN_USERS_PROCESS = re.compile(
+    r"(client|django_backend|tasks|transport)/|testing/(?!node/|fork_server)|\w+\.py"
+)
+OFTEN_MOCKED = {
+    r"asyncio\.sleep": "`from asyncio.tasks import sleep`",
+    r"time\.sleep": "`block_for` in client/work/real_time.py",
+    r"uuid\.uuid4": "`os.urandom`",
+    r"random\.[a-z]\w*": "an instance of `Random` or `SystemRandom`",
+}
+"""Functions that the tests of users replace or seed, and what to use instead."""
 
 CODE_REFERENCE = re.compile(r"`([\w./-]+\.py)(?:::([\w.]+))?`")
 READERS_FILE = "my_broker.py"
@@ -253,6 +264,31 @@ def imports(parent: ast.AST) -> Iterator[tuple[int, str]]:
             yield node.lineno, "." * node.level + (node.module or "")
         elif not isinstance(node, ast.expr):
             yield from imports(node)
+
+
+def test_code_in_a_users_process_avoids_functions_that_tests_replace():
+    """`from time import sleep` is no remedy: a module that loads during a test keeps the mock."""
+    none_of(
+        f"{name(path)}:{line}: tests replace {used}; use {remedy}"
+        for path in sources()
+        if IN_USERS_PROCESS.match(name(path))
+        for line, used in imported_names(tree(path))
+        for pattern, remedy in OFTEN_MOCKED.items()
+        if re.fullmatch(pattern, used)
+    )
+
+
+def imported_names(module: ast.Module) -> Iterator[tuple[int, str]]:
+    """Line and full name of everything that a module takes from others, such as `time.sleep`."""
+    nodes = list(ast.walk(module))
+    aliases = (alias for node in nodes if isinstance(node, ast.Import) for alias in node.names)
+    modules = {alias.asname or alias.name: alias.name for alias in aliases}
+    for node in nodes:
+        match node:
+            case ast.ImportFrom(level=0):
+                yield from ((node.lineno, f"{node.module}.{alias.name}") for alias in node.names)
+            case ast.Attribute(value=ast.Name(id=variable)) if variable in modules:
+                yield node.lineno, f"{modules[variable]}.{node.attr}"
 
 
 def test_doors_import_nothing_of_ours():

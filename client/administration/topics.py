@@ -10,7 +10,7 @@ A reassignment continues in the background after its request (KIP-455). Meanwhil
 replicas are the old and the new ones; when all new ones are in sync, the old ones are removed.
 """
 
-import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Final
@@ -148,7 +148,7 @@ async def _change_topics(
         pause_ms = max(throttle_ms, network.settings.retry_backoff_ms)
         if not left or network.now_ms() + pause_ms >= deadline_ms:
             return list(outcomes.values())
-        await asyncio.sleep(pause_ms / 1000)
+        await sleep(pause_ms / 1000)
 
 
 def _creatable_topic(topic: NewTopic) -> CreateTopicsRequestTopic:

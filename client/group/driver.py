@@ -10,6 +10,7 @@ a connection of their own, so that they do not delay heartbeats and commits.
 import asyncio
 import contextlib
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final, Generic, TypeVar, cast
@@ -123,7 +124,7 @@ class MembershipDriver(Generic[M]):
             code = result.code if isinstance(result, KafkaError) else result.error_code
             if not reactions[code].asks_again or len(network.metadata.brokers) == 1:
                 return
-            await asyncio.sleep(network.settings.retry_backoff_ms / 1000)
+            await sleep(network.settings.retry_backoff_ms / 1000)
 
     async def _run(self) -> None:
         """Call the member's `tick` whenever it is due, until this task is cancelled."""
@@ -142,7 +143,7 @@ class MembershipDriver(Generic[M]):
     async def _watch_loop(self) -> None:
         while True:
             due_ms = self._network.now_ms() + PULSE_MS
-            await asyncio.sleep(PULSE_MS / 1000)
+            await sleep(PULSE_MS / 1000)
             if (late_ms := self._network.now_ms() - due_ms) >= BLOCKED_MS:
                 self._blocked_ms = max(late_ms, self.blocked_ms())
                 self._unblocked_at_ms = due_ms + late_ms

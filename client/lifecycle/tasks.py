@@ -6,6 +6,7 @@ cancelled by anything but its client starts again. Its work must allow that at e
 """
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Final
 
@@ -52,7 +53,7 @@ class BackgroundTask:
     async def wait(self) -> None:
         """Wait until the work has ended."""
         while not self.has_ended:
-            await (asyncio.sleep(RESTART_S) if self._task.done() else asyncio.wait((self._task,)))
+            await (sleep(RESTART_S) if self._task.done() else asyncio.wait((self._task,)))
 
     def _run(self) -> None:
         if not self._is_stopped:

@@ -31,6 +31,7 @@ Left out: fetching from the nearest replica (KIP-392).
 """
 
 import asyncio
+from asyncio.tasks import sleep
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from enum import Enum
@@ -751,7 +752,7 @@ class Signal:
             raise ClientNotRunning("the client was closed during this call")
         if deadline_ms <= self._loop.time() * 1000:
             # Let other tasks run, even if the caller polls in a loop with a deadline in the past.
-            await asyncio.sleep(0)
+            await sleep(0)
             return False
         future: asyncio.Future[bool] = self._loop.create_future()
         self._waiting[future] = None

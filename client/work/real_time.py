@@ -5,6 +5,7 @@ never passes. Neither it nor time-machine changes the system's monotonic clock.
 """
 
 import sys
+import threading
 import time
 from collections.abc import Callable
 from functools import partial
@@ -16,3 +17,8 @@ monotonic_s: Final[Callable[[], float]] = (
     else partial(time.clock_gettime, time.CLOCK_MONOTONIC)
 )
 """Returns the seconds since an arbitrary start."""
+
+
+def block_for(duration_s: float) -> None:
+    """Block this thread like `time.sleep`, which a test may have replaced."""
+    threading.Event().wait(duration_s)

@@ -24,6 +24,7 @@ import asyncio
 import contextlib
 import os
 import threading
+from asyncio.tasks import sleep
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -348,7 +349,7 @@ class TaskRunner:
             if is_changed(self._context):
                 return
             if ended_s > turn_ends_s:
-                await asyncio.sleep(0)
+                await sleep(0)
                 turn_ends_s = monotonic_s() + TURN_S
 
 

@@ -18,8 +18,8 @@ is resumed, and two rules keep it from deleting or repeating a job:
 - The channel notes where the last copy began (`Import`). No job from there on must have left.
 """
 
-import asyncio
 from array import array
+from asyncio.tasks import sleep
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
@@ -226,7 +226,7 @@ class QueueDestination(StoredQueue):
         while (await look_up(network, [topic], self._timeout_ms))[topic].error_code:
             if network.now_ms() > deadline_ms:
                 raise KafkaTimeout(f"topic {topic!r} was not ready within {self._timeout_ms} ms")
-            await asyncio.sleep(network.settings.retry_backoff_ms / 1000)
+            await sleep(network.settings.retry_backoff_ms / 1000)
 
     async def _to_clear(self) -> dict[TopicPartition, int]:
         """Return the end offsets of the destination's partitions that must be emptied for a copy.

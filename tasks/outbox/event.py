@@ -8,6 +8,7 @@ An event has no hold. Instead, its `held_until_us` has its *lane*: a hash of the
 half, and one of the key in the lower half. So a query can leave out a key or a whole topic.
 """
 
+import os
 import uuid
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, NamedTuple, cast
@@ -46,7 +47,8 @@ class Event(NamedTuple):
         cls, topic: str, value: bytes | None, key: bytes | None, headers: Headers | None
     ) -> "Event":
         """Return an event with a new id; raises TypeError and ValueError."""
-        return cls(str(uuid.uuid4()), int(now_s() * 1000), *_checked(topic, key, value, headers))
+        event_id = uuid.UUID(bytes=os.urandom(16), version=4)  # Tests replace `uuid.uuid4`.
+        return cls(str(event_id), int(now_s() * 1000), *_checked(topic, key, value, headers))
 
     @classmethod
     def parse(cls, envelope: bytes) -> "Event":

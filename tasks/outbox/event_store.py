@@ -8,7 +8,7 @@ The lease is a row of the same table, so events need no migration:
     held_until_us  the end of the lease, which changes only by compare-and-set
 """
 
-import uuid
+import os
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 from zlib import crc32
@@ -99,7 +99,7 @@ class EventStore:
         return self._database.execute(update, **values).changed == 1
 
     def _insert_lease(self) -> None:
-        database, name = self._database, uuid.uuid4().bytes
+        database, name = self._database, os.urandom(16)
         row = {"id": self._lease_key, "queue": LEASE, "envelope": name, "held_until_us": 0}
         is_mysql = database.vendor == MYSQL
         once = "ON DUPLICATE KEY UPDATE id = id" if is_mysql else "ON CONFLICT DO NOTHING"

@@ -22,6 +22,7 @@ import concurrent.futures
 import contextlib
 import logging
 import threading
+from asyncio.tasks import sleep
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -238,7 +239,7 @@ def wait_for_cluster(
     try:
         while not concurrent.futures.wait([running], RENEW_S).done:
             renew()
-            background.run(asyncio.sleep(0))  # Otherwise a deadlock would keep the rows for ever.
+            background.run(sleep(0))  # Otherwise a deadlock would keep the rows for ever.
             if stop is not None and stop.is_set():
                 raise TimeoutError("the worker stops, and the cluster has not responded")
         return running.result()

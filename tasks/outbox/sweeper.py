@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import threading
+from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, Callable
 from functools import partial
 from typing import Final
@@ -44,7 +45,7 @@ async def in_threads(*functions: Callable[[threading.Event], None]) -> AsyncGene
         stop.set()
         deadline_s = monotonic_s() + STOP_TIMEOUT_S
         while any(each.is_alive() for each in threads) and monotonic_s() < deadline_s:
-            await asyncio.sleep(0.01)  # Jobs may occupy all threads of `to_thread`.
+            await sleep(0.01)  # Jobs may occupy all threads of `to_thread`.
 
 
 def keep_sweeping(relay: Relay | EventRelay, stop: threading.Event) -> None:

@@ -1,7 +1,7 @@
 """How often a job is tried, and how long it waits in between."""
 
 from collections.abc import Callable
-from random import random
+from random import SystemRandom
 from typing import Final
 
 from ...client.work.delayed_retries import Limits
@@ -18,7 +18,7 @@ def tries_after(
     unknown_count: int,
     limits: Limits,
     decision: Decision | None,
-    jitter: Callable[[], float] = random,
+    jitter: Callable[[], float] = lambda: SystemRandom().random(),
 ) -> Tries:
     """Return a job's tries so far, their limit and the backoff, after an attempt has failed.
 

@@ -9,9 +9,9 @@ or whose offsets have expired, starts at the first of them. A change of the kind
 A dead letter has a copy of its job, also one that a broker writes, so it needs no deleted record.
 """
 
-import asyncio
 import itertools
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Coroutine, Sequence
 from typing import Final
 
@@ -104,7 +104,7 @@ class Upkeep(AdminClient):
         """Delete the queue's completed jobs every DELETE_EVERY_S; `statistics` are the worker's."""
         activity = None
         for number in itertools.count(1):
-            await asyncio.sleep(DELETE_EVERY_S)
+            await sleep(DELETE_EVERY_S)
             before, activity = activity, _activity(statistics)
             if self._was_empty and number % IDLE_ROUNDS and activity == before:
                 await self._report(self._ensure_topic())

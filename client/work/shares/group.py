@@ -12,6 +12,7 @@ so the worker does not start on a cluster that cannot.
 import asyncio
 import contextlib
 import re
+from asyncio.tasks import sleep
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
@@ -222,7 +223,7 @@ class _Setup(AdminClient):
                     found = configs.describe_results(response)[0][self.group]
                     if all(_is_set(found, name) for name in self._expected):
                         return
-                    await asyncio.sleep(network.settings.retry_backoff_ms / 1000)
+                    await sleep(network.settings.retry_backoff_ms / 1000)
 
 
 def _value(found: Configs, name: str) -> str | None:

@@ -17,6 +17,7 @@ skip records. So whenever that is possible (see share/feed), the worker sets the
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
@@ -186,7 +187,7 @@ class ShareSource:
         group_id, supervisor = self._consumer.group_id, self.dispatcher.supervisor
         task = SideTask(f"configure the share group {group_id!r}")
         while True:
-            await asyncio.sleep(max(supervisor.backoff_s(task), TURN_MS / 1000))
+            await sleep(max(supervisor.backoff_s(task), TURN_MS / 1000))
             if self._quiet.is_quiet:
                 await self.feed.wait_for_fetch()
             if self.feed.needs_preparing():
@@ -307,7 +308,7 @@ class ShareSource:
 
     async def _watch_backlog(self, coordinator: Coordinator) -> None:
         while True:
-            await asyncio.sleep(backlog.CHECK_EVERY_S)
+            await sleep(backlog.CHECK_EVERY_S)
             # A queue's records do not expire, and only an old record can stall its partition.
             old_s = monotonic_s() - backlog.STALLS_AFTER_S
             has_old = any(work.admitted_s <= old_s for work in self._records.locked)
