@@ -271,7 +271,8 @@ class Consumer(Client[ConsumerSession]):
         its positions, unless it has subscribed to a pattern.
 
         Raises CannotConnect or KafkaTimeout, and UnknownTopicOrPartition for a missing topic. The
-        consumer joins its group in the background, and gets partitions during later polls.
+        consumer joins its group in the background, and gets partitions during later polls. With
+        "latest", a new group still gets the records that are written between the start and then.
         """
         return await super().start()
 
@@ -491,16 +492,35 @@ class Consumer(Client[ConsumerSession]):
         return group.identity()
 
     def seek(self, partition: Partition, offset: int) -> None:
-        """Continue at `offset`; the next fetch checks whether it exists."""
-        self._subscription.seek(TopicPartition(*partition), offset)
+        """Continue at `offset`; the next fetch checks whether it exists.
+
+        Raises ValueError if the partition is not assigned. A member of a group has no partitions
+        before its first read, so seek in `RebalanceListener.on_partitions_assigned`.
+        """
+        name = TopicPartition(*partition)
+        if self._running is not None and self._running.awaits_first_assignment:
+            raise ValueError(
+                f"partition {name.topic}-{name.partition} is not assigned to this consumer yet, "
+                "because a member of a group gets its partitions when it reads: seek in a "
+                "listener's on_partitions_assigned, or use assign() instead of subscribing"
+            )
+        self._subscription.seek(name, offset)
         self._wake()
 
     async def seek_to_beginning(self, *partitions: Partition) -> None:
-        """Continue at the first record of these partitions, or of all."""
+        """Continue at the first record of these partitions, or of all.
+
+        Before the first read in a group, "all" means the partitions of the first assignment that
+        have no committed offset. The consumer logs a warning for the others.
+        """
         await self._seek_to(EARLIEST, partitions)
 
     async def seek_to_end(self, *partitions: Partition) -> None:
-        """Continue after the last record of these partitions, or of all."""
+        """Continue after the last record of these partitions, or of all.
+
+        Before the first read in a group, "all" means the partitions of the first assignment that
+        have no committed offset. The consumer logs a warning for the others.
+        """
         await self._seek_to(LATEST, partitions)
 
     def pause(self, *partitions: Partition) -> None:
@@ -671,6 +691,8 @@ class Consumer(Client[ConsumerSession]):
         return {name: each.offset for name, each in found.items()}
 
     async def _seek_to(self, time: int, partitions: Sequence[Partition]) -> None:
+        if not partitions and not self.assignment():
+            await self._require_running().prepare_seek(time)
         names = [TopicPartition(*each) for each in partitions] or list(self.assignment())
         offsets = await self._offsets_at(time, names)
         self._restart_replaced()  # These offsets are from the new topics.

@@ -56,7 +56,9 @@ class PartitionFeed(Feed):
         member = replace(
             settings.group.member, holds_partitions=self._holds_partitions, hold_ms=self._hold_ms
         )
-        group = replace(settings.group, member=member, auto_commit_interval_ms=None)
+        group = replace(
+            settings.group, member=member, auto_commit_interval_ms=None, warns_of_idle_members=False
+        )
         return replace(settings, group=group)
 
     def limit(self, counts: Mapping[TopicPartition, int]) -> None:

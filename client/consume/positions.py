@@ -7,7 +7,7 @@
 That is the offset committed by its group, or else the offset for the time that auto_offset_reset
 gives. Lookups run in the background whenever a partition has no position. They are repeated after
 retriable errors, and when the consumer has raised that a permission is missing. The partitions keep
-any other error until the user seeks.
+any other error until the user seeks. For the first partitions of a member, see `first_assignment`.
 
 A topic that is deleted and created again has another id. Its partitions are then `replaced`: none
 is fetched until `restart`, which looks their positions up again. All records of the new topic are
@@ -34,6 +34,7 @@ from ..network.metadata import MAX_BACKOFF_MS
 from ..network.network import Network
 from ..network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
 from ..record import OffsetAndMetadata
+from .first_assignment import FirstAssignment, LogEnd, Start
 from .subscription import PartitionState, Subscription
 from .truncation import leader_epoch
 
@@ -84,6 +85,7 @@ class Positions:
         """The partitions whose positions belong to an earlier topic with the same name."""
         self.starts: dict[TopicPartition, tuple[bytes, OffsetAndMetadata]] = {}
         """Topic id and offset to use once in place of auto_offset_reset."""
+        self.first_assignment = FirstAssignment()
         self.on_skipped: Callable[[int], None] | None = None
         """Gets the number of offsets that a partition has skipped, because they were deleted."""
         self.expects_deletions = False
@@ -94,6 +96,33 @@ class Positions:
         self._settings = settings
         self._on_update = on_update
         self._in_progress: set[_Asked] = set()
+
+    @property
+    def starts_at_end(self) -> bool:
+        """Whether auto_offset_reset is "latest"."""
+        return self._settings.reset_to is not None and self._settings.reset_to() == LATEST
+
+    async def note_ends(self, names: Iterable[TopicPartition]) -> None:
+        """Look up the end offsets for the first assignment, for at most LEADER_WAIT_MS."""
+        first, network = self.first_assignment, self._network
+        topic_ids = {name: network.metadata.topic_id(name.topic) for name in names}
+        try:
+            found = await list_offsets(
+                network,
+                dict.fromkeys(topic_ids, LATEST),
+                LEADER_WAIT_MS,
+                self._settings.isolation_level,
+                leader_wait_ms=LEADER_WAIT_MS,
+            )
+        except (KafkaError, ValueError):
+            # Most groups have committed offsets. For the others, the usual lookup reports errors.
+            return
+        first.note_ends(
+            {
+                name: LogEnd(topic_ids[name], end.offset, end.leader_epoch)
+                for name, end in found.items()
+            }
+        )
 
     def begin(self, new: list[PartitionState]) -> None:
         """Schedule the lookups for newly assigned partitions."""
@@ -268,19 +297,45 @@ class Positions:
         found = await fetch_committed(
             self._coordinator, names, timeout_ms, require_stable=True, member=self.member
         )
-        for state, seeks in asked:
-            if state.seeks != seeks:
-                continue
-            committed = found.get(state.name)
+        self._start_at_committed([state for state, seeks in asked if state.seeks == seeks], found)
+
+    def _start_at_committed(
+        self, states: list[PartitionState], found: Mapping[TopicPartition, OffsetAndMetadata]
+    ) -> None:
+        not_moved: list[str] = []
+        for state in states:
+            committed, first = found.get(state.name), self.first_assignment.take(state.name)
             topic_id, start = self.starts.pop(state.name, (None, OffsetAndMetadata(0)))
             if committed is not None:
                 state.set_position(committed.offset, committed.leader_epoch)
                 state.committed, state.start = committed.offset, committed
+                if first.seek_time is not None:
+                    not_moved.append(str(state))
             elif topic_id == state.topic_id:
                 state.set_position(start.offset, start.leader_epoch)
                 state.start = start
             else:
-                self._start_without_commit(state)
+                self._start_as_noted(state, first)
+        if not_moved:
+            log.warning(
+                "the seek before the first read does not apply to %s, where the group continues at "
+                "its committed offsets: seek in a listener's on_partitions_assigned, use another "
+                "group_id, or remove the seek",
+                ", ".join(not_moved),
+            )
+
+    def _start_as_noted(self, state: PartitionState, start: Start) -> None:
+        """Start a partition without a committed offset, as noted before the first assignment."""
+        seek_time, end = start
+        if end is not None and seek_time != EARLIEST:
+            if end.topic_id == state.topic_id or ZERO_UUID in (end.topic_id, state.topic_id):
+                state.set_position(end.offset, end.leader_epoch, end.leader_epoch)
+            else:
+                state.reset(EARLIEST)  # The topic was created again, so all its records are new.
+        elif seek_time is not None:
+            state.reset(seek_time)
+        else:
+            self._start_without_commit(state)
 
     async def _find_by_time(self, asked: list[_Asked], leader_wait_ms: int | None = None) -> None:
         """Set positions to the offsets for the times in `reset_to`.

@@ -18,6 +18,7 @@ task is cancelled. The consumer hands out no records before that.
 """
 
 import asyncio
+import contextlib
 import inspect
 import logging
 from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
@@ -37,9 +38,12 @@ from ..group.member import BLOCKED_LOOP, Change, MemberSettings
 from ..group.offsets import GroupMetadata, Offsets
 from ..network.network import Network
 from ..network.reactions import METADATA
-from ..network.requests import EARLIEST
+from ..network.requests import EARLIEST, LATEST
 from .commits import Commits
 from .fetcher import Fetcher, FetcherSettings
+from .first_assignment import FirstAssignment
+from .idle_members import LocalMember
+from .positions import LEADER_WAIT_MS
 from .subscription import PartitionState, Subscription, TopicSelection
 
 log = logging.getLogger(__name__)
@@ -92,6 +96,8 @@ class GroupSettings:
     remote_assignor: str | None
     random: Random
     """For member ids. They must differ even in processes that are forks of each other."""
+    warns_of_idle_members: bool = True
+    """False for the consumer of a worker, which the program neither reads nor closes itself."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,7 +136,8 @@ class ConsumerSession:
         """Read the selected topics, or the partitions assigned before.
 
         Waits until the named topics exist and, without a group, until the positions are known; see
-        `Positions.find` for partitions without a leader.
+        `Positions.find` for partitions without a leader. With a group and "latest", waits for the
+        end offsets instead.
         """
         network = self.network
         if selection is not None:
@@ -139,17 +146,65 @@ class ConsumerSession:
                 await network.topic(name, self._settings.timeout_ms)
             if self.group is not None:
                 self._subscription.assign(())  # The group assigns them again after a restart.
-            self.select(selection, listener)
+            self._select(selection, listener)
         else:
             network.track(name.topic for name in self._subscription.partitions)
         self._find_positions(self._subscription.partitions.values())
         network.on_change.append(self._update_topics)
+        positions = self.fetcher.positions
         if self.group is None:
-            await self.fetcher.positions.find()
+            await positions.find()
+        elif positions.starts_at_end:
+            await self._note_ends()
+            if selection is None and (assigned := self._subscription.partitions):
+                positions.first_assignment.assign(assigned, network.now_ms())
         self.fetcher.start()
 
     def select(self, selection: TopicSelection, listener: RebalanceListener | None) -> None:
         """Change the subscribed topics and the listener."""
+        self._select(selection, listener)
+        if self.awaits_first_assignment and self.fetcher.positions.starts_at_end:
+            self.network.start_task(self._note_ends)
+
+    @property
+    def awaits_first_assignment(self) -> bool:
+        """Whether the consumer has subscribed in a group, and has had no assignment yet."""
+        is_member = self.group is not None and self._selection is not None
+        return is_member and self.fetcher.positions.first_assignment.is_pending
+
+    async def prepare_seek(self, time: int) -> None:
+        """Let a seek to EARLIEST or LATEST include the partitions that are not assigned yet."""
+        if self.group is None:
+            await self._wait_for_topics()  # Their metadata assigns the partitions.
+        elif self.awaits_first_assignment:
+            self.fetcher.positions.first_assignment.seek(time)
+            if time == LATEST:
+                await self._note_ends()
+
+    async def _note_ends(self) -> None:
+        """Note the end offsets of all partitions that the consumer may get."""
+        await self._wait_for_topics()
+        if self._selection is None:
+            names = [
+                name
+                for name, state in self._subscription.partitions.items()
+                if state.wants_committed
+            ]
+        else:
+            names = self._selection.partitions(self.network.metadata.topics)
+        await self.fetcher.positions.note_ends(names)
+
+    async def _wait_for_topics(self) -> None:
+        """Wait briefly for the metadata of the subscribed topics, which need not exist yet."""
+        if (selection := self._selection) is None:
+            return
+        with contextlib.suppress(KafkaError):
+            if selection.pattern is not None:
+                await self.network.refresh(LEADER_WAIT_MS)
+            for name in selection.topics:
+                await self.network.topic(name, LEADER_WAIT_MS)
+
+    def _select(self, selection: TopicSelection, listener: RebalanceListener | None) -> None:
         self._selection = selection
         if self.group is not None:
             self.group.listener = listener
@@ -186,6 +241,7 @@ class ConsumerSession:
 
     def _read(self, names: Iterable[TopicPartition]) -> None:
         self._selection = None
+        self.fetcher.positions.first_assignment = FirstAssignment()
         names = list(names)
         self.network.track(name.topic for name in names)
         self._find_positions(self._subscription.assign(names))
@@ -288,6 +344,7 @@ class GroupSession:
         self._settings = settings
         self._timeout_ms = timeout_ms
         self._driver: _Driver | None = None
+        self._local: LocalMember | None = None
         self.commits = Commits(
             network, coordinator, subscription, self.identity, self._on_commit_refused
         )
@@ -313,6 +370,8 @@ class GroupSession:
                 self._positions,
             )
             self._driver.start()
+            if self._settings.warns_of_idle_members:
+                self._local = LocalMember(self._network, self._driver.member, self._positions)
         effects = self._driver.member.subscribe(topics, self._network.now_ms())
         self._driver.perform(effects)
 
@@ -339,6 +398,8 @@ class GroupSession:
         out of the group, and exceptions of the listener.
         """
         now_ms = self._network.now_ms()
+        if self._local is not None:
+            self._local.note_poll()
         if self._driver is not None:
             member = self._driver.member
             if effects := member.poll(now_ms):
@@ -396,6 +457,8 @@ class GroupSession:
         """Give up all partitions and leave the group; with `commits`, auto-commit first."""
         if self._timer is not None:
             self._timer.cancel()
+        if self._local is not None:
+            self._local.close()
         try:
             await self._end_change()
             await self._give_up_all(commits=commits)
@@ -474,9 +537,12 @@ class GroupSession:
                 await self._assign(change, driver)
 
     async def _assign(self, change: Change, driver: _Driver) -> None:
+        first, states = self._fetcher.positions.first_assignment, self._subscription.partitions
+        first.forget(name for name, state in states.items() if not state.wants_committed)
         if change.lost:
             self._subscription.assign(())  # drops the positions, which may be out of date
         if change.is_assignment:
+            first.assign(change.owned, self._network.now_ms())
             new = self._subscription.assign(change.owned)
         else:
             new = self._subscription.assign_during_rebalance(change.owned)
@@ -508,7 +574,8 @@ class GroupSession:
         self._fetcher.updated.fire()
 
     def _positions(self) -> object:
-        return [state.position for state in self._subscription.partitions.values()]
+        # A copy, because `idle_members` may call this from another thread.
+        return [state.position for state in self._subscription.partitions.copy().values()]
 
     def identity(self) -> GroupMetadata:
         """Return the membership to commit with; raises KafkaError without a valid one."""

@@ -152,6 +152,11 @@ class Member(ABC):
         """Whether the member stays out of the group until the next poll."""
         self._is_broken = False
 
+    @property
+    def is_polling(self) -> bool:
+        """Whether the user is waiting for records."""
+        return self._is_polling
+
     @abstractmethod
     def subscribe(self, topics: Sequence[str], now_ms: int) -> list[Effect]:
         """Set the topics of this member."""

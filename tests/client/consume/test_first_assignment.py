@@ -1,0 +1,126 @@
+"""What happens between the start of a group's consumer and its first read."""
+
+import uuid
+
+import pytest
+
+from minikafka import RebalanceListener, TopicPartition
+from minikafka.client.consume import positions
+from minikafka.client.consume.first_assignment import HANDOVER_MS, FirstAssignment, LogEnd, Start
+from minikafka.client.network.requests import EARLIEST
+from minikafka.sync import AdminClient, Consumer
+
+from ...waiting import DEADLINE_MS, block_until
+
+T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
+END = LogEnd(b"id", 7, 0)
+
+
+def test_a_start_is_used_once_and_only_for_the_first_partitions():
+    first = FirstAssignment()
+    first.note_ends({T0: END, T1: END})
+    first.note_ends({T0: END._replace(offset=9)})
+    first.assign([T0], 0)
+    first.assign([T0, T1], 0)
+    assert [first.take(each) for each in (T0, T0, T1)] == [Start(end=END), Start(), Start()]
+
+
+@pytest.mark.parametrize(("now_ms", "start"), [(1, Start(EARLIEST)), (HANDOVER_MS, Start())])
+def test_partitions_count_as_the_first_only_soon_after_an_empty_assignment(now_ms, start):
+    first = FirstAssignment()
+    first.seek(EARLIEST)
+    first.assign([], 0)
+    first.assign([T0], now_ms)
+    assert first.take(T0) == start
+
+
+@pytest.fixture
+def topic(shared_broker) -> str:
+    """A topic with one record."""
+    name = uuid.uuid4().hex
+    shared_broker.create_topic(name, partitions=1)
+    shared_broker.produce(name, b"old")
+    return name
+
+
+@pytest.fixture(params=["classic", "consumer"])
+def options(shared_broker, topic, request) -> dict:
+    return {
+        "bootstrap_servers": shared_broker.bootstrap_servers,
+        "group_id": topic,
+        "group_protocol": request.param,
+        "fetch_max_wait_ms": 10,
+        "default_api_timeout_ms": DEADLINE_MS,
+    }
+
+
+@pytest.fixture(autouse=True)
+def _patient_lookups(monkeypatch):
+    monkeypatch.setattr(positions, "LEADER_WAIT_MS", DEADLINE_MS)
+
+
+@pytest.mark.parametrize("way", ["topic", "pattern", "assign"])
+def test_a_new_group_gets_the_records_since_its_start(shared_broker, topic, options, way):
+    consumer = Consumer(**options)
+    if way == "assign":
+        consumer.assign([(topic, 0)])
+    else:
+        consumer.subscribe(**{"topics": [topic]} if way == "topic" else {"pattern": topic})
+    with consumer:
+        shared_broker.produce(topic, b"new")
+        assert consumer.getone().value == b"new"
+
+
+def test_a_later_subscription_gets_the_records_since_then(shared_broker, topic, options):
+    with Consumer(**options) as consumer:
+        consumer.subscribe([topic])
+        first = consumer.asyncio_client._running.fetcher.positions.first_assignment
+        block_until(lambda: first._ends)
+        shared_broker.produce(topic, b"new")
+        assert consumer.getone().value == b"new"
+
+
+@pytest.mark.parametrize("has_group", [True, False])
+def test_a_seek_to_the_beginning_applies_to_the_first_partitions(topic, options, has_group):
+    with Consumer(**options | ({} if has_group else {"group_id": None})) as consumer:
+        consumer.subscribe([topic])
+        consumer.seek_to_beginning()
+        assert consumer.getone().value == b"old"
+
+
+@pytest.mark.parametrize("reset", ["earliest", "latest", "none"])
+def test_a_seek_to_the_end_means_the_end_at_that_time(shared_broker, topic, options, reset):
+    with Consumer(topic, auto_offset_reset=reset, **options) as consumer:
+        shared_broker.produce(topic, b"before the seek")
+        consumer.seek_to_end()
+        shared_broker.produce(topic, b"new")
+        assert consumer.getone().value == b"new"
+
+
+@pytest.mark.parametrize("seek", [Consumer.seek_to_beginning, Consumer.seek_to_end, None])
+def test_a_committed_offset_comes_first(shared_broker, topic, options, seek, caplog):
+    shared_broker.produce(topic, b"next")
+    with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
+        admin.alter_group_offsets(topic, {TopicPartition(topic, 0): 1})
+    with Consumer(topic, **options) as consumer:
+        if seek:
+            seek(consumer)
+        assert consumer.getone().value == b"next"
+    count = 1 if seek else 0
+    block_until(lambda: sum(each.name == positions.log.name for each in caplog.records) == count)
+
+
+def test_a_seek_of_one_partition_is_refused_before_the_first_read(topic, options):
+    with Consumer(topic, **options) as consumer, pytest.raises(ValueError, match=topic):
+        consumer.seek((topic, 0), 0)
+
+
+def test_a_seek_of_the_listener_replaces_an_earlier_one(topic, options):
+    class Listener(RebalanceListener):
+        def on_partitions_assigned(self, assigned):
+            consumer.seek_to_beginning(*assigned)
+
+    with Consumer(**options) as consumer:
+        consumer.subscribe([topic], listener=Listener())
+        consumer.seek_to_end()
+        assert consumer.getone().value == b"old"
