@@ -5,13 +5,12 @@ which therefore needs only a part of minikafka's client.
 """
 
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from random import Random
 from typing import Any, Final
 
 from ..client.administration.topics import NewTopic, create_topics
 from ..client.blocking.background_loop import BackgroundLoop, background_loop
-from ..client.errors import KafkaTimeout
 from ..client.network.network import Network, NetworkSettings
 from ..client.network.outcome import raise_first
 from ..client.options.config import parse_servers
@@ -37,7 +36,7 @@ class Client:
     def __init__(self, bootstrap_servers: str, security: Mapping[str, Any]) -> None:
         self.connector = connector_of(security)
         self._bootstrap_servers = bootstrap_servers
-        self._producers: dict[BackgroundLoop, Producer] = {}
+        self._pools: dict[BackgroundLoop, _ProducerPool] = {}
         """At most one for each process: a fork gets a background loop of its own."""
 
     def create_topic(
@@ -51,14 +50,13 @@ class Client:
     def produce(self, *record: Any) -> RecordMetadata:
         """Write a record with the arguments of `Producer.send`; raises KafkaError."""
         background = background_loop()
-        return background.run(self._produce(background, *record))
+        pool = self._pools.setdefault(background, _ProducerPool(self._new_producer))
+        return background.run(pool.produce(*record))
 
     def close(self) -> None:
         """Disconnect, without waiting for a record whose `produce` was interrupted."""
-        producer = self._producers.pop(background_loop(), None)
-        if producer is not None:
-            with contextlib.suppress(KafkaTimeout):
-                background_loop().run(producer.close(timeout=0))
+        if pool := self._pools.pop(background_loop(), None):
+            background_loop().run(pool.close())
 
     async def _create_topic(self, topic: NewTopic) -> None:
         servers = parse_servers(self._bootstrap_servers)
@@ -76,26 +74,48 @@ class Client:
         finally:
             await network.close()
 
-    async def _produce(self, background: BackgroundLoop, *record: Any) -> RecordMetadata:
-        producer = self._producers.get(background)
+    def _new_producer(self) -> Producer:
+        return Producer(
+            bootstrap_servers=self._bootstrap_servers,
+            connector=self.connector,
+            client_id=CLIENT_ID,
+            linger_ms=0,
+            request_timeout_ms=REQUEST_TIMEOUT_MS,
+            delivery_timeout_ms=DELIVERY_TIMEOUT_MS,
+        )
+
+
+class _ProducerPool:
+    """Gives each concurrent call its own producer, so that an error fails only one record."""
+
+    def __init__(self, new_producer: Callable[[], Producer]) -> None:
+        self._new_producer = new_producer
+        self._producers: list[Producer] = []
+        self._busy: set[Producer] = set()
+
+    async def produce(self, *record: Any) -> RecordMetadata:
+        producer = next((each for each in self._producers if each not in self._busy), None)
         if producer is None:
-            producer = Producer(
-                bootstrap_servers=self._bootstrap_servers,
-                connector=self.connector,
-                client_id=CLIENT_ID,
-                linger_ms=0,
-                request_timeout_ms=REQUEST_TIMEOUT_MS,
-                delivery_timeout_ms=DELIVERY_TIMEOUT_MS,
-            )
-            self._producers[background] = await producer.start()
+            producer = await self._new_producer().start()
+            self._producers.append(producer)
+        self._busy.add(producer)
         try:
             return await producer.send_and_wait(*record)
         except KafkaError:
             # Some errors are final for an idempotent producer, but must not fail the next record.
-            del self._producers[background]
-            with contextlib.suppress(KafkaError):
-                await producer.close(timeout=0)
+            await self._discard(producer)
             raise
+        finally:
+            self._busy.remove(producer)
+
+    async def close(self) -> None:
+        for producer in self._producers:
+            await self._discard(producer)
+
+    async def _discard(self, producer: Producer) -> None:
+        self._producers = [each for each in self._producers if each is not producer]
+        with contextlib.suppress(KafkaError):
+            await producer.close(timeout=0)
 
 
 def prepare() -> None:

@@ -174,7 +174,8 @@ class Kafka(ABC):
         """Kept for all records, because a connection takes longer than a record."""
         from .client import Client
 
-        return Client(self.bootstrap_servers, security_options_of(self.client_config))
+        client = Client(self.bootstrap_servers, security_options_of(self.client_config))
+        return vars(self).setdefault("_client", client)  # Another thread may have been faster.
 
     @staticmethod
     def _load_client() -> None:

@@ -8,7 +8,7 @@ import freezegun
 import pytest
 import time_machine
 
-from minikafka.protocol.errors import ErrorCode, KafkaError
+from minikafka.protocol.errors import ErrorCode, KafkaError, MessageTooLarge
 from minikafka.sync import Producer
 from minikafka.testing import Broker, Cluster
 
@@ -161,3 +161,12 @@ def test_a_forked_process_writes_records_too():
         assert child.exitcode == 0
         broker.produce("orders", b"3")
         assert [each.value for each in broker.records("orders")] == [b"1", b"2", b"3"]
+
+
+def test_a_refused_record_does_not_fail_those_of_other_threads():
+    sizes = [10 if number % 5 else 500 for number in range(50)]
+    with Broker("-c", "message.max.bytes=200") as broker, ThreadPoolExecutor(4) as pool:
+        calls = [pool.submit(broker.produce, "orders", b"x" * size) for size in sizes]
+        errors = [each.exception() and type(each.exception()) for each in calls]
+        assert errors == [MessageTooLarge if size > 200 else None for size in sizes]
+        assert len(broker.records("orders")) == 40
