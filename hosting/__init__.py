@@ -6,5 +6,6 @@ page_server   serves metrics and health checks over HTTP
 log_format    log lines as text or as JSON
 printable     escapes control characters in names that clients chose
 side_server   runs the web UI or the Schema Registry beside a node
+interpreter   the variables with which a child process finds the same Python and packages
 installation  finds optional packages, and names the command that installs them
 """

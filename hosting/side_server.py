@@ -13,14 +13,17 @@ import asyncio
 import contextlib
 import errno
 import json
+import os
 import socket
 import subprocess
 import sys
+import threading
 from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, Final, Self
 
 from ..transport.addresses import EVERY_INTERFACE, format_address, host_and_port
 from ..transport.shared_port import refuse_shared_port
+from .interpreter import PYTHON_VARIABLES
 
 STOP_TIMEOUT_S: Final = 5.0
 
@@ -73,17 +76,20 @@ class ServerProcess:
         self._listening.close()
         if self._process is None:
             return
+        # With a timeout, `communicate` would call `time.sleep`, which a test may have replaced.
+        timer = threading.Timer(STOP_TIMEOUT_S, self._process.kill)
+        timer.start()
         try:
-            self._process.communicate(timeout=STOP_TIMEOUT_S)  # Closes its stdin.
-        except subprocess.TimeoutExpired:
-            self._process.kill()
-            self._process.wait()
+            self._process.communicate()  # Closes its stdin.
+        finally:
+            timer.cancel()
 
     def _launch(self, settings: Mapping[str, Any]) -> None:
         number = self._listening.fileno()
         self._process = subprocess.Popen(
             [sys.executable, "-P", "-m", self._package, str(number)],
             stdin=subprocess.PIPE,
+            env={**os.environ, **PYTHON_VARIABLES},
             pass_fds=[number],
             process_group=0,  # Ctrl-C reaches the parent only.
             text=True,

@@ -13,12 +13,15 @@ from ..transport.addresses import Address, is_loopback
 VARIABLE: Final = "_MINIKAFKA_KIT_PORTS"
 
 _LOCK: Final = threading.Lock()
+_known: Final = set(os.environ.get(VARIABLE, "").split())
+"""A copy of the ports in the variable, because a test may clear the environment."""
 
 
 def note_kit_broker(port: int, exists: bool) -> None:
     """Register a local port as that of a test kit's broker, or unregister it if not `exists`."""
     with _LOCK:
-        if ports := _ports() | {str(port)} if exists else _ports() - {str(port)}:
+        (_known.add if exists else _known.discard)(str(port))
+        if ports := _ports() if exists else _ports() - {str(port)}:
             os.environ[VARIABLE] = " ".join(ports)
         else:
             os.environ.pop(VARIABLE, None)
@@ -30,4 +33,4 @@ def are_kit_brokers(addresses: Iterable[Address]) -> bool:
 
 
 def _ports() -> set[str]:
-    return set(os.environ.get(VARIABLE, "").split())
+    return _known | set(os.environ.get(VARIABLE, "").split())

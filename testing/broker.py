@@ -22,8 +22,9 @@ from typing import TYPE_CHECKING, Final, Self, TypeAlias
 
 from ..broker.log import ownership
 from ..client.work.real_time import monotonic_s
+from ..hosting.interpreter import PYTHON_VARIABLES
 from ..tasks.kit_brokers import note_kit_broker
-from .directories import new_directory
+from .directories import new_directory, working_directory
 from .faults import Faults
 from .forked_process import BrokerFailed, ForkedProcess
 from .ports import HOST, ReservedPorts
@@ -71,7 +72,9 @@ class Broker(ControlledKafka):
         package prometheus-client.
         """
         self._temporary = None if data_dir else new_directory()
-        self.data_dir = Path(data_dir) if data_dir else Path(self._temporary or "", "data")
+        self._directory = working_directory()
+        """The base of relative paths, also after a test has changed the working directory."""
+        self.data_dir = self._directory / (data_dir or Path(self._temporary or "", "data"))
         self.log_file = self.data_dir.with_name(f"{self.data_dir.name}.log")
         self.options = options
         self.node_id = node_id
@@ -263,7 +266,10 @@ class Broker(ControlledKafka):
             if process is None:
                 return 0
             with process, _killed_after(process, STOP_TIMEOUT_S):
-                self.exit_status = process.wait(2 * STOP_TIMEOUT_S)
+                if isinstance(process, ForkedProcess):
+                    self.exit_status = process.wait(2 * STOP_TIMEOUT_S)
+                else:  # With a timeout it would call `time.sleep`, which a test may have replaced.
+                    self.exit_status = process.wait()
                 if self._log_reader is not None:
                     self._log_reader.join()
             return self.exit_status
@@ -314,8 +320,9 @@ class Broker(ControlledKafka):
         variables = {k: v for k, v in os.environ.items() if not k.startswith("MINIKAFKA_")}
         if self._temporary:
             variables["MINIKAFKA_FLUSH"] = "os"  # As a variable, so that any option replaces it.
+        directory = self._directory if self._directory.exists() else working_directory()
         if not self.environment:
-            return ForkedProcess(self.command, variables, log)
+            return ForkedProcess(self.command, variables, log, directory)
         return subprocess.Popen(
             [sys.executable, "-P", *self._program, *self.command],
             stdin=subprocess.PIPE,  # See child.py.
@@ -323,7 +330,8 @@ class Broker(ControlledKafka):
             stderr=log,
             text=True,
             errors="replace",
-            env={**variables, **self.environment},
+            cwd=directory,
+            env={**variables, **PYTHON_VARIABLES, **self.environment},
             # Ctrl-C reaches the parent only. A new session would do that too, but Linux gives each
             # session an equal share of the processors (autogroup).
             process_group=0,

@@ -61,7 +61,7 @@ class Cluster(ControlledKafka):
         if nodes < 1:
             raise ValueError(f"nodes must be at least 1, not {nodes}")
         self._options = options
-        self._data_dir = Path(data_dir) if data_dir else None
+        self._data_dir = Path(data_dir).absolute() if data_dir else None
         self._route = route
         self._on_line = on_line
         self._environment = environment

@@ -31,6 +31,14 @@ def new_directory() -> Path:
     return Path(tempfile.mkdtemp(dir=process_directory()))
 
 
+def working_directory() -> Path:
+    """Return the working directory, or a temporary one if a test has removed it."""
+    try:
+        return Path.cwd()
+    except FileNotFoundError:
+        return process_directory()
+
+
 def is_temporary(path: str) -> bool:
     """Return whether this path is in a directory that `new_directory` has created."""
     return re.search(rf"/{PREFIX}\w{{8}}/tmp\w{{8}}/", path) is not None

@@ -24,7 +24,8 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Final, Self
 
-from .directories import process_directory
+from ..hosting.interpreter import PYTHON_VARIABLES
+from .directories import process_directory, working_directory
 
 MAX_RESPONSE_BYTES: Final = 1 << 12
 
@@ -51,6 +52,7 @@ class ForkServer:
                 stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
                 stderr=log,  # An inherited one would stay open after the parent.
+                env={**os.environ, **PYTHON_VARIABLES},
                 process_group=0,  # See `broker.py`.
             )
         atexit.register(self.close, os.getpid())
@@ -111,9 +113,13 @@ class ForkedProcess:
     """A command of minikafka. Has the methods of `subprocess.Popen` that a `Broker` needs."""
 
     def __init__(
-        self, arguments: Sequence[str], environment: Mapping[str, str], stderr: int
+        self,
+        arguments: Sequence[str],
+        environment: Mapping[str, str],
+        stderr: int,
+        directory: Path | None = None,
     ) -> None:
-        """Start `minikafka ARGUMENTS` with a file descriptor for its log."""
+        """Start `minikafka ARGUMENTS` with a file descriptor for its log, in a directory."""
         self._server = fork_server()
         self._lock = threading.Lock()
         self._status: int | None = None
@@ -124,7 +130,7 @@ class ForkedProcess:
         message = {
             "arguments": arguments,
             "environment": dict(environment),
-            "directory": str(Path.cwd()),
+            "directory": str(directory or working_directory()),
         }
         try:
             self.pid = self._server.request(message, [stdin.fileno(), stdout, stderr])

@@ -379,7 +379,7 @@ def test_tests_send_nothing_to_a_real_cluster(
     database, shared_broker, monkeypatch, is_of_kit, is_asked, kept
 ):
     if not is_of_kit:
-        monkeypatch.delenv(kit_brokers.VARIABLE)
+        monkeypatch.setattr(kit_brokers, "_ports", set)
     with configured(bootstrap_servers=shared_broker.bootstrap_servers, send_in_tests=is_asked):
         queue = task_backends["default"].queue(uuid.uuid4().hex)
         utils.setup_test_environment()
