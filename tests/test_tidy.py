@@ -34,6 +34,7 @@ PACKAGES = (
     "protocol",
     "transport",
     "hosting",
+    "copying",
     "broker",
     "client",
     "cli",

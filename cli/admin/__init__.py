@@ -1,8 +1,7 @@
 """The commands that manage a cluster.
 
 topic           manages topics
-topic_copy      copies a topic to another cluster
-queue_copy      its output for a task queue
+topic_copy      copies topics and task queues to another cluster
 topic_reassign  moves partitions
 group           manages consumer groups and share groups
 transaction     lists transactions, and aborts those that hang

@@ -8,10 +8,10 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any, Final
 
+from ...client.produce.in_flight import InFlight
 from ...client.producer import Producer
 from ...testing.ledger import Ledger
 from ..failure import Failure
-from ..records.in_flight import InFlight
 from ..terminal.progress_reporter import ProgressReporter
 
 TOPIC: Final = "demo"

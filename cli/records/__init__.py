@@ -9,5 +9,4 @@ record_format   records as text
 decoded         records of Schema Registry serializers as JSON
 encoded         the schemas with which `produce` writes such records
 start_position  parses positions such as `end` and `@2026-01-31`
-in_flight       records whose acknowledgement is pending
 """

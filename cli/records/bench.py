@@ -27,6 +27,7 @@ import click
 
 from ...client.admin import NewTopic
 from ...client.consumer import Consumer
+from ...client.produce.in_flight import InFlight
 from ...client.producer import Acks, CompressionName, Producer
 from ...protocol.errors import ErrorCode, error_class
 from .. import command
@@ -34,7 +35,6 @@ from ..command import Bootstrap, acks_option, compression_option
 from ..failure import Failure
 from ..permissions import BENCH_TOPIC
 from ..terminal.table import counted
-from .in_flight import InFlight
 
 NO_OUTPUT: Final = "none"
 MAX_IN_FLIGHT: Final = 100_000

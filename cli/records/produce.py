@@ -20,6 +20,7 @@ from typing import Any, Final
 
 import click
 
+from ...client.produce.in_flight import InFlight
 from ...client.producer import MAX_REQUEST_BYTES, Acks, CompressionName, Producer
 from ...client.record import ProducerRecord
 from ...protocol.errors import ErrorCode, error_class
@@ -28,7 +29,6 @@ from ..command import Bootstrap, acks_option, compression_option
 from ..failure import Failure
 from ..terminal import completion
 from ..terminal.table import counted
-from .in_flight import InFlight
 from .input_lines import MAX_LINE_BYTES, byte_lines
 from .record_format import (
     MAX_JSON_GROWTH,

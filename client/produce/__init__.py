@@ -6,4 +6,5 @@ sender        sends batches to partition leaders, and retries them
 transactional_sender   the same in transactions, which it also begins and ends
 transaction   the rules for these
 delivery      what `send` returns: the record's offset, when it is known
+in_flight     counts the deliveries of a program that sends many records
 """

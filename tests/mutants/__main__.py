@@ -38,6 +38,7 @@ COPIED = (
     "transport",
     "registry",
     "hosting",
+    "copying",
     "broker",
     "client",
     "tasks",

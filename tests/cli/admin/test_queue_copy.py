@@ -500,7 +500,7 @@ def test_a_destination_with_jobs_of_its_own_is_refused(old, new, was_copied, del
 def test_a_copy_that_an_earlier_version_has_begun_continues_with_a_warning(old, new, monkeypatch):
     old.task.enqueue("first")
     with monkeypatch.context() as earlier_version:
-        earlier_version.setattr("minikafka.cli.admin.topic_copy.is_task_name", lambda _: False)
+        earlier_version.setattr("minikafka.copying.plan.is_task_name", lambda _: False)
         assert old.copy_to(new).status == 0
     old.task.enqueue("second")
     old.task.using(run_after=HOUR).enqueue("later")

@@ -10,8 +10,8 @@ import asyncio
 import contextlib
 from collections import deque
 
-from ...client.errors import KafkaError
-from ...client.produce.delivery import Delivery
+from ..errors import KafkaError
+from .delivery import Delivery
 
 
 class InFlight:

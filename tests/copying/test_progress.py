@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.cli.admin.topic_copy import CopyProgress, PartitionCopy
+from minikafka.copying.progress import CopyProgress, PartitionCopy
 
 SOURCE = [10, 11, 13, 14, 17, 20, 21, 22]
 

@@ -1,0 +1,11 @@
+"""Copies topics and task queues to another cluster, for `minikafka topic copy`.
+
+run       what all steps share: the two clusters, and how to report
+plan      which names are queues, and which are ordinary topics
+queues    the steps for task queues; tasks/admin/copying writes their jobs
+topics    the steps for ordinary topics
+creating  creates the topics at the destination
+records   reads and writes the records, and saves the progress
+progress  where a copy resumes, and which offset each record gets
+groups    copies the offsets of groups
+"""

@@ -1,0 +1,43 @@
+"""Decides how to copy each name: the topic of a task queue stands for all that the queue owns."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ..client.administration.permissions import if_allowed
+from ..protocol.claims import is_task_name
+from ..protocol.topic_partition import TopicPartition
+from ..tasks.formats.names import owned_by, queue_name
+from .progress import COPY_GROUP
+from .run import CopyFailed, Run
+
+
+class Plan(NamedTuple):
+    """The job topics of the queues to copy, and the ordinary topics."""
+
+    queues: list[str]
+    topics: list[str]
+
+
+async def make_plan(run: Run, names: Sequence[str]) -> Plan:
+    """Return what to copy for these topics; raises CopyFailed if both sides are one cluster."""
+    if await run.source.cluster_id() == await run.destination.cluster_id():
+        raise CopyFailed(f"{run.destination.servers} and {run.source.servers} are the same cluster")
+    queues = [name for name in names if is_task_name(name) and not await _is_plain_copy(run, name)]
+    owned = {name for each in queues for name in owned_by(each)}
+    return Plan(queues, [name for name in names if name not in owned])
+
+
+async def _is_plain_copy(run: Run, topic: str) -> bool:
+    """Return whether 0.6.0 or older has begun to copy a queue's topic, and warn if so.
+
+    A script that keeps such a copy up to date has to go on working.
+    """
+    first = TopicPartition(topic, 0)
+    saved = await if_allowed(run.destination.list_group_offsets(COPY_GROUP, [first]))
+    if saved:
+        run.warn(
+            f"continuing an earlier version's copy of {topic}, which lacks the queue's "
+            "delayed jobs and state: to copy the whole queue, first run `minikafka queue delete "
+            f"{queue_name(topic)}` at the destination"
+        )
+    return bool(saved)

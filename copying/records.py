@@ -1,0 +1,235 @@
+"""Copies the records of topics to the same partitions, and saves the progress.
+
+Every record keeps its key, value, headers and timestamp; null stays null.
+
+The producer stops at the first record that the destination refuses. So the records written since
+the progress was saved are the next ones of the source, and a copy resumes after as many records. It
+compares the last one, because the source may have deleted some of them meanwhile. A second copy
+does so too: after a power failure, the source may have new records at offsets that were copied.
+"""
+
+from collections.abc import Container, Iterable, Mapping, Sequence
+from contextlib import AsyncExitStack
+from itertools import groupby
+from typing import Final
+
+from ..client.consumer import Consumer
+from ..client.errors import KafkaError
+from ..client.network.requests import LATEST
+from ..client.produce.delivery import Delivery
+from ..client.produce.in_flight import InFlight
+from ..client.producer import Producer
+from ..client.reading import Reader
+from ..client.record import ConsumerRecord, OffsetAndMetadata
+from ..protocol.topic_partition import TopicPartition
+from .groups import Groups
+from .progress import COPY_GROUP, CopyProgress, PartitionCopy, progress_in
+from .run import CopyFailed, Run, Side
+
+MAX_RECORD_BYTES: Final = 100 << 20
+"""A limit of the client only; the limits of the destination apply."""
+POLL_MS: Final = 1000
+POLL_RECORDS: Final = 5000
+SAVE_EVERY_RECORDS: Final = 100_000
+BATCH_BYTES: Final = 256 << 10
+
+Records = dict[TopicPartition, ConsumerRecord]
+
+
+async def source_ids(source: Side, topics: Iterable[str]) -> dict[str, str]:
+    """Return for each topic the text that identifies it in the saved progress."""
+    cluster_id, found = await source.cluster_id(), await source.describe_topics(list(topics))
+    return {topic.name: f"{cluster_id}/{topic.id.hex()}" for topic in found}
+
+
+class RecordCopier:
+    """Copies the records of partitions. Call `prepare`, and then `copy`."""
+
+    def __init__(self, run: Run, reader: Reader) -> None:
+        """`reader` is a started consumer of the source."""
+        self.copies: dict[TopicPartition, PartitionCopy] = {}
+        self.count = 0
+        """The number of records written."""
+        self._run = run
+        self._reader = reader
+        self._source_ids: dict[str, str] = {}
+        self._to_read: dict[TopicPartition, range] = {}
+        self._last_written: Records = {}
+        """The last records of an earlier copy, until they are compared."""
+        self._total = self._saved_count = 0
+        self._closing = AsyncExitStack()
+        self._in_flight = InFlight()
+        self._last: dict[TopicPartition, Delivery] = {}
+
+    async def prepare(
+        self, partitions: Sequence[TopicPartition], groups: Groups, compacted: Container[str]
+    ) -> None:
+        """Find the offsets to read, up to the present last stable offsets; raises CopyFailed."""
+        destination = self._run.destination
+        self._source_ids = await source_ids(self._run.source, {each.topic for each in partitions})
+        starts = await self._reader.beginning_offsets(partitions)
+        ends = await self._reader.end_offsets(partitions)
+        written = await destination.list_offsets(dict.fromkeys(partitions, LATEST))
+        saved = await destination.list_group_offsets(COPY_GROUP, partitions)
+        for name in partitions:
+            end = written[name].offset
+            progress = self._checked(name, saved.get(name), end) or CopyProgress(starts[name], end)
+            if ends[name] < progress.source:
+                raise _cannot_resume(name)
+            committed = [offsets[name].offset for offsets in groups.values() if name in offsets]
+            copy = PartitionCopy(progress, end, committed, is_compacted=name.topic in compacted)
+            self.copies[name] = copy
+            self._to_read[name] = range(max(copy.start, starts[name]), ends[name])
+            self._total += ends[name] - progress.source
+        # Compaction may have deleted the last record that the saved progress names.
+        compared = {
+            name: copy.end
+            for name, copy in self.copies.items()
+            if copy.has_unsaved or (copy.end and name.topic not in compacted)
+        }
+        self._last_written = await _last_records(destination, compared) if compared else {}
+
+    def _checked(
+        self, name: TopicPartition, saved: OffsetAndMetadata | None, end: int
+    ) -> CopyProgress | None:
+        """Return the saved progress, if any; `end` is the partition's end at the destination."""
+        if saved is None:
+            if end == 0:
+                return None
+            raise CopyFailed(
+                f"{name.topic}-{name.partition} has records at the destination, but no progress of "
+                "a copy is stored there: another program wrote them, or the last copy is older "
+                "than offsets.retention.minutes (by default 7 days). Delete the topic there first"
+            )
+        if (progress := progress_in(saved, self._source_ids[name.topic])) is None:
+            raise CopyFailed(
+                f"topic {name.topic} at the destination was copied from another cluster, or the "
+                "topic was created again at the source: delete it at the destination first"
+            )
+        if end < progress.destination:
+            raise CopyFailed(
+                f"the destination has lost copied records of {name.topic}-{name.partition}: "
+                "delete the topic there, and copy it again"
+            )
+        return progress
+
+    async def copy(self) -> None:
+        """Copy the records; raises CopyFailed, for example if the destination refuses one."""
+        async with self._closing:  # A producer sends its last records when it is closed.
+            self._producer = await self._start_producer()
+            try:
+                await self._save()  # Marks the topics at the destination as written by a copy.
+                for _, partitions in groupby(self.copies, lambda name: name.topic):
+                    await self._copy_topic(list(partitions))
+                for name in self._last_written:
+                    if self.copies[name].has_unsaved:  # The source has fewer than were written.
+                        raise _cannot_resume(name)
+                await self._save()
+            except KafkaError as error:
+                self._in_flight.count_answered()  # Otherwise the producer logs each error.
+                message = f"the copy stopped: {error}; run the command again to resume it"
+                raise CopyFailed(message) from error
+
+    async def _copy_topic(self, partitions: list[TopicPartition]) -> None:
+        reader = self._reader
+        reader.assign(partitions)
+        for name in partitions:
+            reader.seek(name, self._to_read[name].start)
+        while partitions := [name for name in partitions if not await self._stop_at_end(name)]:
+            for name, records in (await reader.getmany(POLL_MS, POLL_RECORDS)).items():
+                await self._write(self._producer, name, records)
+            if self._total:
+                self._run.progress("records copied", min(self.count, self._total), self._total)
+            if self.count - self._saved_count >= SAVE_EVERY_RECORDS:
+                await self._save()
+
+    async def _stop_at_end(self, name: TopicPartition) -> bool:
+        """Return whether a partition is copied, and if so, fetch no more of it."""
+        if is_copied := await self._reader.position(name) >= self._to_read[name].stop:
+            self._reader.pause(name)
+        return is_copied
+
+    async def _start_producer(self) -> Producer:
+        producer = Producer(
+            **self._run.destination.options,
+            batch_size_bytes=BATCH_BYTES,
+            enable_gapless_guarantee=True,  # An interrupted copy resumes after the last record.
+            max_request_bytes=MAX_RECORD_BYTES,
+            buffer_memory_bytes=2 * MAX_RECORD_BYTES,
+        )
+        return await self._closing.enter_async_context(producer)
+
+    async def _write(
+        self, producer: Producer, partition: TopicPartition, records: Sequence[ConsumerRecord]
+    ) -> None:
+        """Write those of the records that the destination lacks."""
+        copy, end = self.copies[partition], self._to_read[partition].stop
+        for record in records:
+            if record.offset >= end:
+                continue
+            if not copy.is_new(record.offset):
+                if copy.progress == CopyProgress(record.offset + 1, copy.end):
+                    self._compare_last(partition, record)
+                continue
+            self._last[partition] = await producer.send(
+                partition.topic,
+                record.value,
+                record.key,
+                record.headers,
+                partition.partition,
+                record.timestamp,
+            )
+            self._in_flight.add(self._last[partition])
+            self.count += 1
+
+    def _compare_last(self, partition: TopicPartition, record: ConsumerRecord) -> None:
+        """Raise CopyFailed if `record` is not the last one that an earlier copy has written."""
+        written = self._last_written.pop(partition, None)
+        if written is not None and _content(written) != _content(record):
+            raise _cannot_resume(partition)
+
+    async def _save(self) -> None:
+        """Wait for all acknowledgements, then store the progress; raises the error of a record."""
+        await self._in_flight.settle(0)
+        if self._in_flight.first_error is not None:
+            raise self._in_flight.first_error
+        for partition, delivery in self._last.items():
+            if (await delivery).offset != self.copies[partition].progress.destination - 1:
+                raise CopyFailed(
+                    f"another program writes to {partition.topic}-{partition.partition} at the "
+                    "destination: stop it, delete the topic there, and copy it again"
+                )
+        saved = {
+            name: copy.progress.as_commit(self._source_ids[name.topic])
+            for name, copy in self.copies.items()
+        }
+        await self._run.destination.alter_group_offsets(COPY_GROUP, saved)
+        self._saved_count = self.count
+
+
+async def _last_records(side: Side, ends: Mapping[TopicPartition, int]) -> Records:
+    """Return the last record before each end offset, unless it was deleted."""
+    consumer = Consumer(**side.options, request_timeout_ms=side.timeout_ms)
+    found: Records = {}
+    async with consumer:
+        consumer.assign(list(ends))
+        starts = await consumer.beginning_offsets(list(ends))
+        unread = {each for each, end in ends.items() if end > starts[each]}
+        for each in ends:
+            consumer.seek(each, max(ends[each] - 1, starts[each]))
+        while unread:
+            batches = await consumer.getmany(POLL_MS)
+            found |= {each: records[-1] for each, records in batches.items()}
+            unread = {each for each in unread if await consumer.position(each) < ends[each]}
+    return found
+
+
+def _content(record: ConsumerRecord) -> tuple[object, ...]:
+    return record.key, record.value, record.headers, record.timestamp
+
+
+def _cannot_resume(partition: TopicPartition) -> CopyFailed:
+    return CopyFailed(
+        f"cannot resume the copy of {partition.topic}-{partition.partition}, because the source "
+        "has deleted or lost records since: delete the topic at the destination, and copy it again"
+    )
