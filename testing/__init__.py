@@ -18,6 +18,7 @@ outboxes        empties the outboxes in such a run
 environment     the variables through which the application finds that broker
 broker          one broker: started, paused, stopped or killed; child is its process
 cluster         several brokers that know each other
+own_options     the options of -c that the kit sets itself, such as address and id
 registry        a Schema Registry beside them
 security        the certificates and settings of brokers with --secure
 external        a cluster that was not started by the tests

@@ -27,6 +27,7 @@ from ..tasks.kit_brokers import note_kit_broker
 from .directories import new_directory, working_directory
 from .faults import Faults
 from .forked_process import BrokerFailed, ForkedProcess
+from .own_options import OwnOptions
 from .ports import HOST, ReservedPorts
 from .state import ControlledKafka
 
@@ -62,6 +63,9 @@ class Broker(ControlledKafka):
     ) -> None:
         """`options` are those of `minikafka serve`. Port 0 takes a free one.
 
+        `-c listen`, `-c controller.listen` and, without `data_dir`, `-c node.id` replace
+        the defaults of the ports and the id. An option of -c without effect gives a TestKitWarning.
+
         Without `data_dir` the data is in a temporary directory, which `close` removes; records are
         then acknowledged without fsync. The log is in a file beside the data directory, unless
         `on_line` receives it.
@@ -71,12 +75,18 @@ class Broker(ControlledKafka):
         starts more slowly, and has a test port only with `has_test_port`. `has_metrics` needs the
         package prometheus-client.
         """
+        own = OwnOptions(options, ["metrics"] if has_metrics else [])
+        if node_id == 1 and not data_dir:  # Existing data would belong to node 1.
+            node_id = own.take_node_id()
+        port = port or own.take_port("listen")
+        controller_port = controller_port or own.take_port("controller.listen")
+        own.warn_of_ignored()
         self._temporary = None if data_dir else new_directory()
         self._directory = working_directory()
         """The base of relative paths, also after a test has changed the working directory."""
         self.data_dir = self._directory / (data_dir or Path(self._temporary or "", "data"))
         self.log_file = self.data_dir.with_name(f"{self.data_dir.name}.log")
-        self.options = options
+        self.options = own.others
         self.node_id = node_id
         self._reserved = None if port else ReservedPorts(1)
         self.port = self._reserved.numbers[0] if self._reserved else port

@@ -15,11 +15,12 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self, TypeAlias
 
-from .broker import SECURE, Broker, OnLine
+from .broker import SECURE, Broker, BrokerFailed, OnLine
 from .clock_file import read_ahead_s, write_ahead_s
 from .directories import new_directory
 from .faults import Fault, Faults
-from .ports import HOST, ReservedPorts
+from .own_options import OwnOptions
+from .ports import HOST, ReservedPorts, why_unavailable
 from .state import ControlledKafka
 
 if TYPE_CHECKING:
@@ -36,7 +37,7 @@ MAX_VOTERS: Final = 5
 
 
 class Cluster(ControlledKafka):
-    """Broker processes that know each other, by node id: 1, 2, ..."""
+    """Broker processes that know each other, by node id; by default 1, 2, ..."""
 
     def __init__(
         self,
@@ -50,17 +51,33 @@ class Cluster(ControlledKafka):
         environment: Mapping[str, str] = {},
         has_test_port: bool = False,
         has_metrics: bool = False,
+        node_id: int | None = None,
+        port: int = 0,
     ) -> None:
         """`options` are those of `minikafka serve`, for every node; see `Broker` for the others.
 
+        `node_id` and `port` are the id and the client port of the first node, and further nodes
+        count upwards. By default the first id is 1, and all ports are free ones.
+
         Each node has a directory `node-N` in `data_dir`. `ports` has those of each node, in place
-        of `nodes`; by default they are free ones. `voters` is how many of the first nodes vote, by
-        default `voter_count`; a cluster that has grown keeps its voters. `route` lets a test put
+        of `nodes` and `port`. `voters` is how many of the first nodes vote, by default
+        `voter_count`; a cluster that has grown keeps its voters. `route` lets a test put
         proxies between nodes. Raises ValueError for a cluster without nodes.
         """
         if nodes < 1:
             raise ValueError(f"nodes must be at least 1, not {nodes}")
-        self._options = options
+        nodes = len(ports) or nodes
+        voters = voter_count(nodes) if voters is None else voters
+        own = OwnOptions(options, ["voters"] if voters else [])
+        if node_id is None:  # Existing data would belong to node 1.
+            node_id = own.take_node_id() if nodes == 1 and not data_dir else 1
+        controller_port = 0
+        if nodes == 1 and not ports:
+            port = port or own.take_port("listen")
+            controller_port = own.take_port("controller.listen")
+        own.warn_of_ignored()
+        self._options = own.others
+        self._first_id, self._first_port = node_id, port
         self._data_dir = Path(data_dir).absolute() if data_dir else None
         self._route = route
         self._on_line = on_line
@@ -69,8 +86,8 @@ class Cluster(ControlledKafka):
         self._has_metrics = has_metrics
         self._cut_links: frozenset[Link] = frozenset()
         self._reserved: list[ReservedPorts] = []
-        self._ports = dict(enumerate(ports or (self._free_pair() for _ in range(nodes)), 1))
-        voters = voter_count(len(self._ports)) if voters is None else voters
+        ports = ports or [self._new_ports(index, controller_port) for index in range(nodes)]
+        self._ports = dict(enumerate(ports, node_id))
         self._voters = list(self._ports)[:voters]
         self._authority_dir = None
         if SECURE in options and self._voters:
@@ -113,7 +130,7 @@ class Cluster(ControlledKafka):
         """The files of --secure: the authority, and the settings for clients once all are ready."""
         from .security import files_in
 
-        return files_in(self._authority_dir or self.brokers[1].data_dir)
+        return files_in(self._authority_dir or self.brokers[self._first_id].data_dir)
 
     @property
     def log(self) -> str:
@@ -180,7 +197,14 @@ class Cluster(ControlledKafka):
         return self.wait_until_ready()
 
     def launch(self) -> None:
-        """Start all brokers that do not run, without waiting until they accept clients."""
+        """Start all brokers that do not run, without waiting until they accept clients.
+
+        Raises BrokerFailed if a port that `port` has fixed is not available.
+        """
+        if self._first_port:  # The other nodes would wait for one that cannot listen.
+            for broker in self.brokers.values():
+                if not broker.is_running and (reason := why_unavailable(broker.port)):
+                    raise BrokerFailed(reason)
         for broker in self.brokers.values():
             broker.launch()
 
@@ -208,10 +232,10 @@ class Cluster(ControlledKafka):
             raise ValueError(
                 "a cluster of one node cannot grow: start a new cluster with two or more nodes"
             )
-        node_id = len(self.brokers) + 1
-        self._ports[node_id] = self._free_pair()
+        node_id = self._first_id + len(self.brokers)
+        self._ports[node_id] = self._new_ports(len(self.brokers))
         broker = self._broker(node_id)
-        if ahead_s := read_ahead_s(self.brokers[1].data_dir):
+        if ahead_s := read_ahead_s(self.brokers[self._first_id].data_dir):
             broker.data_dir.mkdir(parents=True, exist_ok=True)
             write_ahead_s(broker.data_dir, ahead_s)
         broker.launch()
@@ -254,12 +278,12 @@ class Cluster(ControlledKafka):
         for broker in self.brokers.values():
             broker.send_signal(number)
 
-    def _free_pair(self) -> Ports:
-        """Return free ports for a broker, which no other program gets."""
-        ports = ReservedPorts(2)
-        self._reserved.append(ports)
-        port, controller_port = ports.numbers
-        return port, controller_port
+    def _new_ports(self, index: int, controller_port: int = 0) -> Ports:
+        """Return the ports of a broker, counted from 0; reserve free ones unless they are fixed."""
+        free = ReservedPorts(2)
+        self._reserved.append(free)
+        port = self._first_port + index if self._first_port else free.numbers[0]
+        return port, controller_port or free.numbers[1]
 
     def _broker(self, node_id: int) -> Broker:
         port, controller_port = self._ports[node_id]

@@ -20,15 +20,22 @@ def variables_for(client_config: Mapping[str, str]) -> Generator[None]:
         inner: dict[str, str] = dict.fromkeys(ADDRESS_VARIABLES, client_config["bootstrap.servers"])
         if os.environ.get(VARIABLE) or "security.protocol" in client_config:
             inner[VARIABLE] = file.name
-        outer = {name: os.environ[name] for name in inner if name in os.environ}
-        os.environ.update(inner)
-        try:
+        with set_variables(inner):
             yield
-        finally:
-            for name, value in inner.items():
-                if os.environ.get(name) != value:
-                    continue  # Another fixture has restored it already, as `monkeypatch` does.
-                if name in outer:
-                    os.environ[name] = outer[name]
-                else:
-                    del os.environ[name]
+
+
+@contextlib.contextmanager
+def set_variables(inner: Mapping[str, str]) -> Generator[None]:
+    """In a `with` block, give environment variables these values."""
+    outer = {name: os.environ[name] for name in inner if name in os.environ}
+    os.environ.update(inner)
+    try:
+        yield
+    finally:
+        for name, value in inner.items():
+            if os.environ.get(name) != value:
+                continue  # Another fixture has restored it already, as `monkeypatch` does.
+            if name in outer:
+                os.environ[name] = outer[name]
+            else:
+                del os.environ[name]

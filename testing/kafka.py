@@ -11,11 +11,13 @@ test.
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
+from contextlib import AbstractContextManager
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from ..client.options.security_options import security_options_of
 from ..client.work.real_time import block_for, monotonic_s
+from .environment import set_variables
 from .forked_process import fork_server
 from .own_client import CLIENT_ID
 
@@ -51,6 +53,10 @@ class Kafka(ABC):
         return security_options_of(self.client_config) | {
             "bootstrap_servers": self.bootstrap_servers
         }
+
+    def address_in(self, *names: str) -> AbstractContextManager[None]:
+        """In a `with` block, set the environment variables of these names to the address."""
+        return set_variables(dict.fromkeys(names, self.bootstrap_servers))
 
     def create_topic(
         self,

@@ -1,8 +1,11 @@
 """Warnings about a test that does not check what it seems to check."""
 
 import inspect
+import sys
 import traceback
 import warnings
+from collections.abc import Generator
+from contextlib import contextmanager
 
 
 class TestKitWarning(UserWarning):
@@ -24,3 +27,12 @@ def warn(message: str) -> None:
     except TestKitWarning as warning:
         caller = frames[depth]
         warnings.showwarning(warning, TestKitWarning, caller.f_code.co_filename, caller.f_lineno)
+
+
+@contextmanager
+def as_messages() -> Generator[None]:
+    """Print the warnings of a block as messages of a command, without their place in the source."""
+    with warnings.catch_warnings(record=True, action="always", category=TestKitWarning) as caught:
+        yield
+    for message in dict.fromkeys(str(each.message) for each in caught):
+        print(f"minikafka: warning: {message}", file=sys.stderr)

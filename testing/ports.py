@@ -7,12 +7,15 @@ only the first socket can bind the port, so the reservation ends before the brok
 """
 
 import contextlib
+import errno
 import os
 import socket
 import sys
 import weakref
 from collections.abc import Sequence
 from typing import Final
+
+from ..transport.shared_port import refuse_shared_port
 
 HOST: Final = "127.0.0.1"
 
@@ -30,6 +33,22 @@ class ReservedPorts:
             self.numbers: Sequence[int] = [each.getsockname()[1] for each in sockets]
             if sys.platform == "linux":
                 weakref.finalize(self, _close, [each.detach() for each in sockets])
+
+
+def why_unavailable(port: int) -> str:
+    """Return why no server can listen on this port, with a remedy; "" if one can."""
+    with socket.socket() as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            refuse_shared_port(port)
+            probe.bind((HOST, port))
+        except OverflowError:
+            return f"there is no port {port}; choose another port"
+        except OSError as error:
+            is_used = error.errno == errno.EADDRINUSE
+            stop = "stop the program that uses this port, or " if is_used else ""
+            return f"cannot listen on {HOST}:{port}: {error.strerror}; {stop}choose another port"
+    return ""
 
 
 def _close(descriptors: Sequence[int]) -> None:

@@ -11,8 +11,8 @@ imports the rest of the package only when a test uses a fixture.
 import os
 import re
 from collections.abc import Iterator, Sequence
-from contextlib import nullcontext
-from typing import TYPE_CHECKING, Final, NoReturn
+from contextlib import AbstractContextManager, nullcontext
+from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 import pytest
 
@@ -20,12 +20,28 @@ if TYPE_CHECKING:
     from .broker import Broker
     from .cluster import Cluster
     from .external import ExternalKafka
+    from .kafka import Kafka
     from .queues import Queues
     from .registry import Registry
 
 EXTERNAL: Final = "KAFKA_TEST_BOOTSTRAP_SERVERS"
 """The variable with the address of another Kafka cluster, which the tests then use."""
 MAX_TOPIC_CHARACTERS: Final = 249
+NUMBER_SETTINGS: Final = {
+    "minikafka_port": "port of kafka_broker; default: a free one",
+    "minikafka_cluster_port": "first port of kafka_cluster; default: free ones",
+    "minikafka_registry_port": "port of kafka_registry; default: a free one",
+    "minikafka_node_id": "id of kafka_broker, and first id of kafka_cluster; default: 1",
+}
+"""These are not fixtures, because many suites have a fixture such as `kafka_port` of their own."""
+ENV_SETTING: Final = "minikafka_env"
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Declare the settings of the fixtures, for pytest's configuration file and its option -o."""
+    for name, meaning in NUMBER_SETTINGS.items():
+        parser.addini(name, meaning)
+    parser.addini(ENV_SETTING, "environment variables that get the brokers' address", "args")
 
 
 @pytest.fixture(scope="session")
@@ -35,19 +51,23 @@ def kafka_options() -> Sequence[str]:
 
 
 @pytest.fixture
-def kafka_broker(kafka_session_broker: "Broker") -> "Broker":
+def kafka_broker(kafka_session_broker: "Broker", pytestconfig: pytest.Config) -> "Iterator[Broker]":
     """A running broker without topics and groups."""
     kafka_session_broker.recover()
     kafka_session_broker.reset()
-    return kafka_session_broker
+    with _address_in_variables(kafka_session_broker, pytestconfig):
+        yield kafka_session_broker
 
 
 @pytest.fixture
-def kafka_cluster(kafka_session_cluster: "Cluster") -> "Cluster":
+def kafka_cluster(
+    kafka_session_cluster: "Cluster", pytestconfig: pytest.Config
+) -> "Iterator[Cluster]":
     """Three running brokers without topics and groups."""
     kafka_session_cluster.recover()
     kafka_session_cluster.reset()
-    return kafka_session_cluster
+    with _address_in_variables(kafka_session_cluster, pytestconfig):
+        yield kafka_session_cluster
 
 
 @pytest.fixture
@@ -74,17 +94,22 @@ def kafka_registry(kafka_broker: "Broker", kafka_session_registry: "Registry") -
 
 
 @pytest.fixture(scope="session")
-def kafka_session_registry(kafka_session_broker: "Broker") -> "Iterator[Registry]":
+def kafka_session_registry(
+    kafka_session_broker: "Broker", pytestconfig: pytest.Config
+) -> "Iterator[Registry]":
     """The registry behind `kafka_registry`, for fixtures that last longer than a test."""
     from .registry import Registry
 
-    with Registry(kafka_session_broker) as registry:
+    port = _port(pytestconfig, "minikafka_registry_port")
+    with Registry(kafka_session_broker, port=port) as registry:
         yield registry
 
 
 @pytest.fixture(scope="session")
 def kafka_session_broker(
-    _external_kafka: "ExternalKafka | None", kafka_options: Sequence[str]
+    _external_kafka: "ExternalKafka | None",
+    kafka_options: Sequence[str],
+    pytestconfig: pytest.Config,
 ) -> "Iterator[Broker | ExternalKafka]":
     """The broker behind `kafka_broker`, for fixtures that last longer than a test.
 
@@ -92,20 +117,30 @@ def kafka_session_broker(
     """
     from .broker import Broker
 
-    kafka = Broker(*kafka_options) if _external_kafka is None else nullcontext(_external_kafka)
-    with kafka as broker:
+    if _external_kafka is None:
+        port = _port(pytestconfig, "minikafka_port")
+        kafka = Broker(*kafka_options, port=port, node_id=_node_id(pytestconfig))
+    else:
+        kafka = nullcontext(_external_kafka)
+    with kafka as broker, _address_in_variables(broker, pytestconfig):
         yield broker
 
 
 @pytest.fixture(scope="session")
 def kafka_session_cluster(
-    _external_kafka: "ExternalKafka | None", kafka_options: Sequence[str]
+    _external_kafka: "ExternalKafka | None",
+    kafka_options: Sequence[str],
+    pytestconfig: pytest.Config,
 ) -> "Iterator[Cluster | ExternalKafka]":
     """The cluster behind `kafka_cluster`, for fixtures that last longer than a test."""
     from .cluster import Cluster
 
-    kafka = Cluster(*kafka_options) if _external_kafka is None else nullcontext(_external_kafka)
-    with kafka as cluster:
+    if _external_kafka is None:
+        port = _port(pytestconfig, "minikafka_cluster_port")
+        kafka = Cluster(*kafka_options, port=port, node_id=_node_id(pytestconfig))
+    else:
+        kafka = nullcontext(_external_kafka)
+    with kafka as cluster, _address_in_variables(cluster, pytestconfig):
         yield cluster
 
 
@@ -116,7 +151,7 @@ def _external_kafka() -> "Iterator[ExternalKafka | None]":
     if not servers:
         yield None
         return
-    if int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")) > 1:
+    if _is_parallel():
         raise ValueError(f"parallel tests cannot share the cluster in {EXTERNAL}: omit -n")
     from .external import ExternalKafka
 
@@ -130,3 +165,38 @@ def _external_kafka() -> "Iterator[ExternalKafka | None]":
 
     with SkippingKafka(servers) as kafka:
         yield kafka
+
+
+def _address_in_variables(kafka: "Kafka", config: pytest.Config) -> AbstractContextManager[None]:
+    names = _setting(config, ENV_SETTING)
+    # A suite may override the session's fixture with an object that lacks `address_in`.
+    return kafka.address_in(*names) if names else nullcontext()
+
+
+def _node_id(config: pytest.Config) -> int:
+    return _number(config, "minikafka_node_id", default=1)
+
+
+def _port(config: pytest.Config, setting: str) -> int:
+    port = _number(config, setting, default=0)
+    if port and _is_parallel():
+        raise ValueError(f"parallel tests cannot share the port in {setting}: omit -n")
+    return port
+
+
+def _number(config: pytest.Config, setting: str, default: int) -> int:
+    text = _setting(config, setting) or str(default)
+    if not text.isdecimal():
+        raise ValueError(f"the pytest setting {setting} must be a number, not {text!r}")
+    return int(text)
+
+
+def _setting(config: pytest.Config, name: str) -> Any:
+    try:
+        return config.getini(name)
+    except ValueError:  # A conftest.py has imported the fixtures without loading the plugin.
+        return None
+
+
+def _is_parallel() -> bool:
+    return int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")) > 1

@@ -15,17 +15,21 @@ from ..registry.settings import Identity, Listener, Settings
 from .broker import SECURE, Broker, BrokerFailed
 from .cluster import Cluster
 from .kafka import Kafka
-from .ports import HOST
+from .ports import HOST, why_unavailable
 
 
 class Registry:
-    """A Schema Registry as a child process, on a free port of 127.0.0.1; it needs the extra."""
+    """A Schema Registry as a child process, on 127.0.0.1; it needs the extra."""
 
-    def __init__(self, kafka: Kafka) -> None:
-        """`kafka` is a Broker or a Cluster. With --secure, the registry has TLS and passwords."""
+    def __init__(self, kafka: Kafka, *, port: int = 0) -> None:
+        """`kafka` is a Broker or a Cluster. Port 0 takes a free one.
+
+        With --secure, the registry has TLS and passwords.
+        """
         self.url = ""
         """The URL for clients, once it has started."""
         self._kafka = kafka
+        self._port = port
         self._stack = ExitStack()
 
     def __enter__(self) -> Self:
@@ -49,8 +53,10 @@ class Registry:
     def start(self) -> Self:
         """Start the process; requests wait until it is ready. Raises BrokerFailed."""
         self.close()
+        if reason := why_unavailable(self._port):
+            raise BrokerFailed(f"the Schema Registry did not start: {reason}")
         try:
-            listener = Listener(f"{HOST}:0", "--registry")
+            listener = Listener(f"{HOST}:{self._port}", "--registry")
             process = self._stack.enter_context(RegistryProcess(listener))
             self.url = process.start(settings_for(self._kafka))
         except CannotServe as error:

@@ -37,8 +37,9 @@ from ...protocol.primitives import ProtocolError
 from ...testing import cluster_server
 from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
 from ...testing.cluster import Cluster, Ports, voter_count
+from ...testing.notices import as_messages
+from ...testing.ports import why_unavailable
 from ...transport.descriptors import raise_descriptor_limit
-from ...transport.shared_port import refuse_shared_port
 from ...ui.process import UiProcess
 from ..failure import DONE, FAILED, Failure
 from ..terminal.table import counted
@@ -136,18 +137,19 @@ def cluster(
             "directory with --data-dir"
         ) from error
     log = NodeLog()
-    nodes = Cluster(
-        *options,
-        *([SECURE] if secure else []),
-        nodes=count,
-        voters=voters,
-        data_dir=data_dir,
-        ports=ports,
-        on_line=log.show,
-        environment=os.environ,
-        has_test_port=ui is not None,
-        has_metrics=ui is not None and find_spec("prometheus_client") is not None,
-    )
+    with as_messages():
+        nodes = Cluster(
+            *options,
+            *([SECURE] if secure else []),
+            nodes=count,
+            voters=voters,
+            data_dir=data_dir,
+            ports=ports,
+            on_line=log.show,
+            environment=os.environ,
+            has_test_port=ui is not None,
+            has_metrics=ui is not None and find_spec("prometheus_client") is not None,
+        )
 
     with ExitStack() as stack, reported():
         starts = [] if ui is None else [_prepare_ui(stack, nodes, ui, secure)]
@@ -277,17 +279,8 @@ def controller_distance(port: int, count: int) -> int:
 
 def _check_is_free(port: int) -> None:
     """Raise Failure if no node can listen on this port."""
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            refuse_shared_port(port)
-            probe.bind((HOST, port))
-        except OSError as error:
-            reason = error.strerror or str(error)
-            raise Failure(
-                f"cannot listen on {HOST}:{port}: {reason}; stop the program that uses this port, "
-                "or choose other ports with --port"
-            ) from error
+    if reason := why_unavailable(port):
+        raise Failure(f"{reason} with --port")
 
 
 class NodeLog:

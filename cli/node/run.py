@@ -7,8 +7,9 @@
     stop the brokers and remove their data
     exit with the status of the command                     128 + N if signal N ended it
 
-Nothing else is printed, so that the output is that of the command, unless a broker has exited.
-With --redeliver, a line for each consumer group says whether it has received duplicates.
+Nothing else is printed, so that the output is that of the command, unless an option is ignored or a
+broker has exited. With --redeliver, a line for each consumer group says whether it has received
+duplicates.
 """
 
 import os
@@ -23,12 +24,15 @@ from typing import Any, Final, Self
 
 import click
 
+from ...broker.config.addresses import LAST_PORT
+from ...broker.config.broker import MAX_INT32
 from ...protocol.errors import KafkaError
 from ...testing.broker import SECURE, BrokerFailed
 from ...testing.cluster import Cluster
 from ...testing.cluster_server import serve
 from ...testing.environment import ADDRESS_VARIABLES
 from ...testing.faults import Redelivery
+from ...testing.notices import as_messages
 from ..client_config import VARIABLE
 from ..failure import Failure
 from .node_options import build_config, read_pairs
@@ -64,6 +68,26 @@ class CannotRun(Failure):
     help="Number of brokers.",
 )
 @click.option(
+    "--port",
+    type=click.IntRange(0, LAST_PORT),
+    default=0,
+    metavar="PORT",
+    help="Port of the first broker; further brokers count upwards; default: free ports.",
+)
+@click.option(
+    "--node-id",
+    type=click.IntRange(min=0),
+    metavar="N",
+    help="ID of the first broker; further brokers count upwards; default: 1.",
+)
+@click.option(
+    "--env",
+    "names",
+    multiple=True,
+    metavar="NAME",
+    help="Put the brokers' address into this environment variable too; repeatable.",
+)
+@click.option(
     "--topic",
     "topics",
     multiple=True,
@@ -87,15 +111,25 @@ class CannotRun(Failure):
 )
 @secure_option
 @click.option("--registry", is_flag=True, help="Run a Schema Registry too.")
+@click.option(
+    "--registry-port",
+    type=click.IntRange(0, LAST_PORT),
+    metavar="PORT",
+    help="Run a Schema Registry on this port.",
+)
 @click.argument("command", metavar="COMMAND...", nargs=-1, required=True, type=click.UNPROCESSED)
 def run(
     nodes: int,
+    port: int,
+    node_id: int | None,
+    names: tuple[str, ...],
     topics: tuple[str, ...],
     pairs: tuple[str, ...],
     redeliver: bool,
     groups: tuple[str, ...],
     secure: bool,
     registry: bool,
+    registry_port: int | None,
     command: tuple[str, ...],
 ) -> int:
     """Run a command beside a throwaway broker.
@@ -110,6 +144,7 @@ def run(
     \b
     Examples:
       minikafka run -- pytest
+      minikafka run --port 9092 --node-id 0 --env KAFKA_URL -- make test
       minikafka run --topic orders:3 -- npm test
       minikafka run --registry -- npm test
       minikafka run --redeliver -- npm test
@@ -117,24 +152,37 @@ def run(
     """
     partitions = dict(map(parse_topic, topics))
     # This reports a wrong option before anything starts.
-    secure |= build_config(read_pairs(pairs), {}, None).secure
+    config = build_config(read_pairs(pairs), {}, None)
+    secure |= config.secure
+    if config.listeners or config.advertised_listeners:
+        raise click.UsageError(
+            "each broker of `minikafka run` has one listener: omit 'listeners' and "
+            "'advertised.listeners', and set its port with --port"
+        )
+    if node_id is not None and node_id + nodes - 1 > MAX_INT32:
+        raise click.BadParameter(f"node ids end at {MAX_INT32}; choose a lower --node-id")
+    check_variables(names)
     if "" in groups:
         raise click.BadParameter("--redeliver-group takes the name of a consumer group, not ''")
+    names += ADDRESS_VARIABLES
     check_command(command[0])
     redelivered = list(dict.fromkeys(groups)) or ([None] if redeliver else [])
     options = [part for pair in pairs for part in ("-c", pair)] + ([SECURE] if secure else [])
     try:
-        with Child() as child, Cluster(*options, nodes=nodes) as cluster:
+        with as_messages():
+            cluster = Cluster(*options, nodes=nodes, node_id=node_id, port=port)
+        with Child() as child, cluster:
             for name, count in partitions.items():
                 cluster.create_topic(name, count)
             faults = [cluster.faults.redeliver(group) for group in redelivered]
-            variables: dict[str, str] = dict.fromkeys(ADDRESS_VARIABLES, cluster.bootstrap_servers)
+            variables: dict[str, str] = dict.fromkeys(names, cluster.bootstrap_servers)
             # The settings and credentials in this file belong to another cluster.
             inherited = {name: value for name, value in os.environ.items() if name != VARIABLE}
             if secure:
                 variables[VARIABLE] = str(cluster.security_files.client_properties)
             with serve(cluster) as url, ExitStack() as stack:
-                variables |= start_registry(stack, cluster) if registry else {}
+                if registry or registry_port is not None:
+                    variables |= start_registry(stack, cluster, registry_port or 0)
                 status = child.run(command, {**inherited, **variables, FAULTS_VARIABLE: url})
             report_exits(cluster)
             report_redeliveries(cluster, faults, status)
@@ -143,12 +191,22 @@ def run(
         raise Failure(str(error)) from error
 
 
-def start_registry(stack: ExitStack, cluster: Cluster) -> dict[str, str]:
+def start_registry(stack: ExitStack, cluster: Cluster, port: int) -> dict[str, str]:
     """Start a Schema Registry; return its settings for clients as variables."""
     from ...testing.registry import Registry  # Imported on use, for a fast start.
 
-    settings = stack.enter_context(Registry(cluster)).client_config
+    settings = stack.enter_context(Registry(cluster, port=port)).client_config
     return {f"SCHEMA_REGISTRY_{k.upper().replace('.', '_')}": v for k, v in settings.items()}
+
+
+def check_variables(names: Sequence[str]) -> None:
+    """Raise click.BadParameter unless these can be the names of environment variables."""
+    for name in names:
+        if not name or "=" in name:
+            raise click.BadParameter(
+                f"--env takes the name of a variable for the brokers' address, not {name!r}; "
+                "set other variables in front of `minikafka run`"
+            )
 
 
 def check_command(name: str) -> None:

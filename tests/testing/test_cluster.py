@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.client.admin import PartitionInfo
 from minikafka.sync import AdminClient
-from minikafka.testing.broker import Broker
+from minikafka.testing.broker import Broker, BrokerFailed
 from minikafka.testing.cluster import Cluster
 from minikafka.testing.ports import HOST, ReservedPorts
 
@@ -34,6 +34,30 @@ def test_three_vote_or_five_and_the_others_join(tmp_path, count, voters):
 def test_the_ports_determine_the_number_of_nodes():
     brokers = Cluster(ports=[(100 + each, 200 + each) for each in range(5)]).brokers.values()
     assert [broker.options[0] for broker in brokers] == ["--voters"] * 5
+
+
+def test_ports_and_ids_count_upwards():
+    with closing(Cluster(port=100, node_id=0)) as cluster:
+        ports = {node_id: broker.port for node_id, broker in cluster.brokers.items()}
+    assert ports == {0: 100, 1: 101, 2: 102}
+
+
+def test_a_cluster_that_begins_with_node_0_can_grow_and_be_reset():
+    with Cluster(nodes=2, node_id=0) as cluster:
+        assert cluster.join().node_id == 2
+        cluster.produce("orders", b"apples")
+        cluster.reset()
+        assert cluster.produce("orders", b"pears").offset == 0
+
+
+def test_no_node_starts_if_a_fixed_port_is_in_use():
+    with (
+        socket.create_server((HOST, 0)) as other,
+        closing(Cluster(nodes=2, port=other.getsockname()[1] - 1)) as cluster,
+    ):
+        with pytest.raises(BrokerFailed):
+            cluster.start()
+        assert not any(each.is_running for each in cluster.brokers.values())
 
 
 def test_a_single_node_has_no_voters(tmp_path):

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.testing import Broker
+from minikafka.testing.ports import ReservedPorts
 from minikafka.testing.pytest_plugin import EXTERNAL
 
 from ..waiting import DEADLINE_S
@@ -43,6 +44,40 @@ def run_pytest(directory: Path, program: str, *options: str, **environment: str)
         check=False,
     )
     return process.stdout + process.stderr
+
+
+def test_settings_fix_ports_ids_and_variables(tmp_path: Path):
+    reserved = ReservedPorts(2)
+    port, registry_port = reserved.numbers
+    program = f"""
+import os
+
+def test_session(kafka_session_broker):
+    assert os.environ["A"] == os.environ["B"] == "127.0.0.1:{port}"
+
+def test_cluster(kafka_cluster):
+    assert list(kafka_cluster.brokers) == [0, 1, 2]
+    assert os.environ["A"] == kafka_cluster.bootstrap_servers
+
+def test_broker(kafka_broker, kafka_registry):
+    assert (kafka_broker.node_id, os.environ["A"]) == (0, "127.0.0.1:{port}")
+    assert kafka_registry.url == "http://127.0.0.1:{registry_port}"
+"""
+    settings = f"port={port}", f"registry_port={registry_port}", "node_id=0", "env=A B"
+    assert "3 passed" in run_pytest(tmp_path, program, *(f"-ominikafka_{s}" for s in settings))
+
+
+@pytest.mark.long
+def test_the_fixtures_can_be_imported_without_the_plugin(tmp_path: Path):
+    program = """
+from minikafka.testing.pytest_plugin import (
+    _external_kafka, kafka_broker, kafka_options, kafka_session_broker
+)
+
+def test_broker(kafka_broker):
+    assert kafka_broker.node_id == 1
+"""
+    assert "1 passed" in run_pytest(tmp_path, program, "-p", "no:minikafka")
 
 
 def test_each_test_gets_an_empty_broker(tmp_path: Path):

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -14,6 +15,7 @@ import pytest
 
 from minikafka.cli.node.run import report_exits, run
 from minikafka.testing import cluster as kit
+from minikafka.testing.ports import HOST, ReservedPorts
 
 from ...agreement import Cluster
 from ...waiting import DEADLINE_S, block_until
@@ -36,6 +38,42 @@ def test_the_command_finds_the_address_in_three_variables(tmp_path: Path):
     assert others == [first, first]
     assert len(set(first.split(","))) == 3
     assert list(tmp_path.iterdir()) == []
+
+
+def test_ports_id_and_variables_can_be_those_of_a_container(minikafka: Command):
+    reserved = ReservedPorts(2)
+    port, registry_port = reserved.numbers
+    program = (
+        "import json, os, urllib.request as http;"
+        "[node] = json.load(http.urlopen(os.environ['MINIKAFKA_FAULTS'] + '/nodes'));"
+        "print(node['node'], *map(os.getenv, ['A', 'B', 'SCHEMA_REGISTRY_URL']))"
+    )
+    options = f"--port {port} --node-id 0 --env A --env B --registry-port {registry_port}"
+    outcome = minikafka("run", *options.split(), "--", sys.executable, "-c", program)
+    assert (outcome.status, outcome.err) == (0, "")
+    assert outcome.out.split() == ["0", *[f"{HOST}:{port}"] * 2, f"http://{HOST}:{registry_port}"]
+
+
+@pytest.mark.parametrize("option", ["--port", "--registry-port"])
+def test_the_command_does_not_run_if_another_server_has_the_port(minikafka: Command, option: str):
+    with socket.create_server((HOST, 0)) as other:
+        port = str(other.getsockname()[1])
+        outcome = minikafka("run", option, port, "echo", "ran")
+    assert (outcome.status, outcome.out) == (1, "")
+    assert port in outcome.err
+
+
+def test_an_ignored_option_gets_one_line(minikafka: Command, tmp_path: Path):
+    outcome = minikafka("run", "--nodes", "2", "-c", f"data.dir={tmp_path}/data", "true")
+    [line] = outcome.err.splitlines()
+    assert (outcome.status, "data.dir" in line, (tmp_path / "data").exists()) == (0, True, False)
+
+
+@pytest.mark.parametrize(
+    "option", ["--env=A=b", "--env=", f"--node-id={2**31}", "-clisteners=A://127.0.0.1:0"]
+)
+def test_unusable_settings_of_a_container_are_usage_errors(minikafka: Command, option: str):
+    assert minikafka("run", option, "true").status == 2
 
 
 def test_the_command_can_make_the_broker_fail(minikafka: Command):
