@@ -20,7 +20,9 @@ from ..lifecycle.process_end import MainProgram
 from ..lifecycle.threads import in_thread
 from ..options.config import options_of
 from ..record import ConsumerRecord
+from ..work.real_time import monotonic_s
 from .background_loop import background_loop
+from .lending import NO_OFFER, LendingConsumer, Offer
 from .wrappers import (
     blocking,
     finishing,
@@ -58,13 +60,14 @@ class _ThreadedListener(RebalanceListener):
             await result
 
 
-class _AsyncioConsumer(consumer.Consumer):
+class _AsyncioConsumer(LendingConsumer):
     """The consumer behind a blocking one."""
 
     program: MainProgram
 
-    def put_back_one(self, record: ConsumerRecord) -> None:
-        """Undo `getone`."""
+    def put_back_one(self, result: tuple[ConsumerRecord, Offer]) -> None:
+        """Undo `getone_and_lend`."""
+        record, _ = result
         self._put_back([record])
 
     def put_back_many(self, batches: dict[TopicPartition, list[ConsumerRecord]]) -> None:
@@ -92,6 +95,7 @@ class Consumer:
         self.asyncio_client = _AsyncioConsumer(*args, **kwargs)
         self.asyncio_client.program = MainProgram()
         self.background = background_loop()
+        self._offer = NO_OFFER
 
     @classmethod
     def from_config(cls, config: Mapping[str, object], *topics: str) -> Self:
@@ -113,7 +117,7 @@ class Consumer:
         _close_after(self, sys.exception())
 
     def __iter__(self) -> Iterator[ConsumerRecord]:
-        """Yield records without end, as `for record in consumer`; getmany is faster."""
+        """Yield records without end, as `for record in consumer`."""
         # Not a generator, which would end at the first Ctrl-C or error.
         return iter(functools.partial(self.getone, FOR_EVER_MS), None)
 
@@ -121,7 +125,15 @@ class Consumer:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
         wrapped = self.asyncio_client
         wrapped.program.note_caller()
-        return self.background.run(wrapped.getone(timeout_ms), wrapped.put_back_one)
+        self.background.check_caller()
+        offer = self._offer
+        if monotonic_s() < offer.until_s:
+            # Not `next`: Python raises KeyboardInterrupt after a call, which would lose the record.
+            for record in offer.records:
+                return record
+        call = wrapped.getone_and_lend(timeout_ms)
+        record, self._offer = self.background.run(call, wrapped.put_back_one)
+        return record
 
     def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None

@@ -15,6 +15,9 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
   and `getmany` do this once for many records. `Producer.send` does not wait for that thread if the
   record consists of `bytes`, has less than 16 KiB, and finds room in the buffer. It does wait if
   the producer has a serializer, a partitioner function or a `transactional_id`, and with gevent.
+- `Consumer.getone` and `for` pass through that thread once for many records, unless the consumer
+  has a deserializer that is not known to be pure (`serializers.pure`). Positions and commits
+  cover only the records that the program has been given.
 - All classes are thread-safe. A consumer hands each record to one thread only. If several threads
   read from it, auto-commit also covers records that some of them are still processing. To lose
   none after a crash, use a consumer for each thread.

@@ -184,6 +184,19 @@ class Fetcher:
                 state = self._current = self._next_state()
         return state
 
+    def open_next_batch(self, state: PartitionState) -> bool:
+        """Start to decode the next batch ahead of the position; return whether there is one.
+
+        A batch of another leader epoch has to wait, because commits use `position_epoch`.
+        """
+        if not state.batches:
+            return False
+        _, header, _ = state.batches[0]
+        if header.partition_leader_epoch != state.position_epoch:
+            return False
+        self._open_batch(state)
+        return True
+
     def last_error(self) -> KafkaError | None:
         """Return the error that delays some partition while the fetcher retries."""
         for state in self._subscription.partitions.values():
@@ -204,7 +217,7 @@ class Fetcher:
         if state.buffered_bytes < self._settings.max_partition_fetch_bytes:
             self._wakeup.set()
         if is_hidden:
-            state.position = max(state.position or 0, header.next_offset)
+            state.decode_offset = max(state.decode_offset or 0, header.next_offset)
             return
         settings = self._settings
         self._subscription.note_records(state)

@@ -187,7 +187,7 @@ class Positions:
             return
         offset = state.fetch_offset
         state.forget()
-        state.position = None
+        state.decode_offset = None
         lacks = "no position" if offset < 0 else f"no offset {offset}"
         state.error = NoOffset(f"{state} has {lacks}, and {_MUST_SEEK}")
 

@@ -235,6 +235,7 @@ class ConsumerSession:
 
     def assign(self, names: Iterable[TopicPartition]) -> None:
         """Read exactly these partitions; with auto-commit, commit the previous ones first."""
+        self._subscription.withdraw_offer()
         if self.group is not None:
             self.group.begin_auto_commit()
         self._read(names)
@@ -257,6 +258,7 @@ class ConsumerSession:
     async def leave(self, *, commits: bool) -> None:
         """Leave the group, if there is one; with `commits`, auto-commit first."""
         self._selection = None  # otherwise the next metadata update would join the group again
+        self._subscription.withdraw_offer()
         if self.group is not None:
             await self.group.leave(commits=commits)
 

@@ -4,6 +4,7 @@
     PartitionState   one of them: position, fetched batches, errors
     TopicSelection   the subscribed topics, by name or by pattern
     RecordDecoder    turns a fetched batch into consumer records
+    Loan             records that are decoded ahead, for another thread to take
 
     position      the offset of the next record to hand out      moves with each record, and seek
     fetch offset  the offset to request from the leader next     moves with each response
@@ -30,6 +31,7 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from itertools import chain, islice, repeat
+from operator import length_hint
 from typing import Any, Final
 
 from ...protocol.api.fetch import AbortedTransaction
@@ -61,6 +63,8 @@ class Subscription:
         self._first_ids: dict[str, bytes] = {}
         self._returned_ids: dict[TopicPartition, bytes] = {}
         """The topic id of the last records that the user got, or else of the first position."""
+        self._offered: list[Iterator[ConsumerRecord]] = []
+        """The iterator of the loan on offer, repeated once for each record that may be taken."""
 
     def assign(self, names: Iterable[TopicPartition]) -> "list[PartitionState]":
         """Read exactly these partitions; return the new ones, which have no position yet."""
@@ -72,7 +76,7 @@ class Subscription:
             state.is_paused = state.name in self._paused_revoked
         self._paused_revoked = set()
         self.partitions |= {state.name: state for state in new}
-        self.epoch += 1
+        self.interrupt()
         return new
 
     def assign_during_rebalance(self, names: Iterable[TopicPartition]) -> "list[PartitionState]":
@@ -88,22 +92,35 @@ class Subscription:
         return {state.name for state in states if state.is_paused} | self._paused_revoked
 
     def interrupt(self) -> None:
-        """Make a task that is handing out a batch stop and check for changes."""
+        """Make a task or thread that is handing out a batch stop and check for changes."""
+        self.withdraw_offer()
         self.epoch += 1
+
+    def offer(self, loan: "Loan") -> Iterator[ConsumerRecord]:
+        """Return an iterator over a loan for other threads; it ends at `withdraw_offer`."""
+        self.withdraw_offer()
+        self._offered = [loan.rest] * length_hint(loan.rest)
+        # This runs no Python code, so a thread checks the offer and takes a record in one atomic
+        # step. With a flag, it could pass the check, and take its record after the last commit.
+        return map(next, self._offered)
+
+    def withdraw_offer(self) -> None:
+        """Let other threads take no more records; the rest of the loan stays in its partition."""
+        self._offered.clear()
 
     def seek(self, name: TopicPartition, offset: int, epoch: int = NO_EPOCH) -> None:
         """Set the position; raises ValueError for a partition that is not assigned."""
         if offset < 0:
             raise ValueError(f"offset {offset} is negative: use seek_to_beginning or seek_to_end")
         self.state(name).set_position(offset, epoch)
-        self.epoch += 1
+        self.interrupt()
 
     def pause(self, names: Iterable[TopicPartition]) -> None:
         """Hand out no records of these partitions; keep the fetched ones."""
         for name in names:
             if name not in self._paused_revoked:
                 self.state(name).is_paused = True
-        self.epoch += 1
+        self.interrupt()
 
     def resume(self, names: Iterable[TopicPartition]) -> None:
         """Hand out records of these partitions again."""
@@ -112,7 +129,7 @@ class Subscription:
                 self._paused_revoked.remove(name)
             else:
                 self.state(name).is_paused = False
-        self.epoch += 1
+        self.interrupt()
 
     def limit(self, counts: Mapping[TopicPartition, int]) -> None:
         """Hand out at most this many records of each partition, until the next call."""
@@ -166,6 +183,7 @@ class PartitionState:
         "buffered_bytes",
         "checked_epoch",
         "committed",
+        "decode_offset",
         "decoding",
         "error",
         "fetch_offset",
@@ -178,7 +196,6 @@ class PartitionState:
         "limit",
         "missing_offset",
         "name",
-        "position",
         "position_epoch",
         "reset_to",
         "rest_until_ms",
@@ -194,7 +211,8 @@ class PartitionState:
         self.name = name
         self.topic_id = ZERO_UUID
         """The topic to which the position belongs; zeros until the metadata has its id."""
-        self.position: int | None = None
+        self.decode_offset: int | None = None
+        """The offset of the next record to decode: the position, except during a `Loan`."""
         self.position_epoch = NO_EPOCH
         """The leader epoch of the record before the position, NO_EPOCH if it is unknown."""
         self.checked_epoch: int | None = None
@@ -215,7 +233,7 @@ class PartitionState:
         self.buffered_bytes = 0
         self.last_turn = 0
         """Orders the partitions by when they last got records from a broker."""
-        self.decoding: RecordDecoder | None = None
+        self.decoding: RecordDecoder | Loan | None = None
         self.error: KafkaError | None = None
         """Stops this partition until the user seeks; the consumer raises it.
 
@@ -239,6 +257,12 @@ class PartitionState:
         return f"{self.name.topic}-{self.name.partition}"
 
     @property
+    def position(self) -> int | None:
+        """Return the offset of the next record to hand out; None if it is unknown."""
+        decoding = self.decoding
+        return decoding.position if isinstance(decoding, Loan) else self.decode_offset
+
+    @property
     def is_drained(self) -> bool:
         """Return whether the consumer has taken all fetched records."""
         return self.decoding is None and not self.batches
@@ -255,7 +279,7 @@ class PartitionState:
     ) -> None:
         """Continue from this offset; `epoch` is that of the record before it."""
         self.forget()
-        self.position = self.fetch_offset = offset
+        self.decode_offset = self.fetch_offset = offset
         self.position_epoch = epoch
         self.checked_epoch = checked_epoch
         self.reset_to = None
@@ -264,14 +288,14 @@ class PartitionState:
     def reset(self, time: int) -> None:
         """Continue from the offset for this time, once it is known."""
         self.forget()
-        self.position = None
+        self.decode_offset = None
         self.reset_to = time
         self.wants_committed = False
 
     def clear(self) -> None:
         """Drop the position, and all else that is known about the log."""
         self.forget()
-        self.position = self.reset_to = self.committed = None
+        self.decode_offset = self.reset_to = self.committed = None
         self.high_watermark = self.last_stable_offset = None
         self.topic_id, self.fetch_offset = ZERO_UUID, -1
 
@@ -380,7 +404,7 @@ class RecordDecoder:
         state = self._state
         try:
             for record in self._records:
-                state.position = record.offset + 1
+                state.decode_offset = record.offset + 1
                 yield record
         except GeneratorExit:
             raise
@@ -402,7 +426,47 @@ class RecordDecoder:
         finally:
             if len(records) > taken:
                 state.limit -= len(records) - taken
-                state.position = max(state.position or 0, records[-1].offset + 1)
+                state.decode_offset = max(state.decode_offset or 0, records[-1].offset + 1)
+
+
+class Loan:
+    """Decoded records that stand in for the decoder of their partition, until all are taken.
+
+    Any thread may take a record from `rest`. Nothing else has to change with that, because the
+    position follows from the number of records that are left. See blocking/lending.
+    """
+
+    def __init__(
+        self, state: PartitionState, records: list[ConsumerRecord], error: KafkaError | None = None
+    ) -> None:
+        """The first record counts as taken. `error` is that of the record after the last."""
+        self.decoder = state.decoding
+        """Continues after the loan; None if the loan ends where a batch ends."""
+        self.rest = iter(records[1:])
+        self._state = state
+        self._records = records
+        self._error = error
+
+    @property
+    def taken_count(self) -> int:
+        """Return the number of records that were taken."""
+        return len(self._records) - length_hint(self.rest)
+
+    @property
+    def position(self) -> int:
+        """Return the offset after the last record that was taken."""
+        return self._records[self.taken_count - 1].offset + 1
+
+    def __iter__(self) -> Iterator[ConsumerRecord]:
+        """Yield the remaining records; then end the loan, and raise its error."""
+        yield from self.rest
+        self._state.decoding = self.decoder
+        if self._error is not None:
+            raise self._error
+
+    def take(self, records: list[ConsumerRecord], count: int) -> None:
+        """Append up to `count` records to the list."""
+        records.extend(islice(self, count))
 
 
 # Twice as fast as the named tuple's own constructor. The type checker does not know its type.
@@ -414,7 +478,7 @@ def _decode(
     state: PartitionState, view: memoryview, header: BatchHeader, max_bytes: int
 ) -> Iterator[Iterator[ConsumerRecord]]:
     """Yield the records in runs; decode each run when the previous one was taken."""
-    (topic, partition), wanted = state.name, state.position or 0
+    (topic, partition), wanted = state.name, state.decode_offset or 0
     timestamp_type = LOG_APPEND_TIME if header.is_log_append_time else CREATE_TIME
     epoch, next_offset = header.partition_leader_epoch, wanted
     try:
@@ -449,7 +513,7 @@ def _decode(
         code = ErrorCode.CORRUPT_MESSAGE
         raise _stop_at(state, next_offset, header.next_offset, code, error) from error
     # Compaction may have removed the last records of the batch: move past their offsets as well.
-    state.position = max(next_offset, header.next_offset)
+    state.decode_offset = max(next_offset, header.next_offset)
     state.decoding = None
 
 

@@ -399,7 +399,7 @@ def interrupts() -> Iterator[Callable[[], object]]:
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 @pytest.mark.parametrize("is_many", [False, True], ids=["getone", "getmany"])
 def test_ctrl_c_at_any_moment_of_a_read_skips_no_record(shared_broker, is_many):
-    topic, count = f"sync-interrupted-{is_many}", 200
+    topic, count = f"sync-interrupted-{is_many}", 200 if is_many else 3000
     write(shared_broker, topic, count)
     offsets: list[int] = []
     interrupted_count = 0

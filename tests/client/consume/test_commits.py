@@ -59,7 +59,7 @@ def at(offset: int, *names: TopicPartition) -> dict[TopicPartition, OffsetAndMet
 
 async def test_positions_are_those_of_all_partitions_that_have_one(scripted, group):
     async with commits_at(scripted) as (commits, subscription):
-        subscription.partitions[T1].position = None
+        subscription.partitions[T1].clear()
         assert commits.positions() == at(5)
         await commits.commit(commits.positions(), DEADLINE_MS)
         assert group.committed == {T0: 5}

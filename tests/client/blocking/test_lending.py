@@ -1,0 +1,209 @@
+"""A blocking consumer that hands out records without the background loop."""
+
+import contextlib
+import itertools
+import json
+import subprocess
+import sys
+import threading
+import uuid
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from unittest import mock
+
+import pytest
+
+from minikafka import ClientNotRunning, KafkaError, TopicPartition
+from minikafka.client.blocking import lending
+from minikafka.serializers import pure
+from minikafka.sync import AdminClient, Consumer, Producer
+from minikafka.testing import Cluster
+
+from ... import effort
+from ...waiting import DEADLINE_S, block_until
+
+COUNT = 60
+TAKEN = 3
+
+
+@pytest.fixture(autouse=True)
+def _long_loans(monkeypatch):
+    """Let no time limit hide a missing check."""
+    for name in ("DECODE_S", "OFFER_S", "TURN_S"):
+        monkeypatch.setattr(lending, name, 10**6)
+
+
+@pytest.fixture(params=[1, 10**5], ids=["small batches", "one batch"])
+def name(shared_broker, request) -> TopicPartition:
+    """A partition with the numbers below COUNT."""
+    return fill(shared_broker, 1, request.param)
+
+
+def fill(broker, partition_count: int, batch_size_bytes: int) -> TopicPartition:
+    """Write the numbers below COUNT to each partition of a new topic; return the first one."""
+    topic = uuid.uuid4().hex
+    broker.create_topic(topic, partition_count)
+    with Producer(**broker.client_options, batch_size_bytes=batch_size_bytes) as producer:
+        for partition in range(partition_count):
+            producer.send_many(topic, [b"%d" % each for each in range(COUNT)], None, partition)
+    return TopicPartition(topic, 0)
+
+
+def consumer_of(broker, name: TopicPartition, **options: object) -> Consumer:
+    return Consumer(
+        name.topic,
+        auto_offset_reset="earliest",
+        auto_commit_interval_ms=10**7,
+        fetch_max_wait_ms=10,
+        **{"group_id": name.topic} | broker.client_options | options,
+    )
+
+
+@contextlib.contextmanager
+def reading(broker, name: TopicPartition, **options: object) -> Iterator[Consumer]:
+    """Yield a consumer that has handed out TAKEN records, the last one without the loop."""
+    with consumer_of(broker, name, **options) as consumer:
+        assert [consumer.getone().offset for _ in range(2)] == [0, 1]
+        with mock.patch.object(consumer.asyncio_client, "getone_and_lend", None):
+            assert consumer.getone().offset == 2
+        yield consumer
+
+
+def test_positions_and_commits_cover_only_the_records_that_were_taken(shared_broker, name):
+    with reading(shared_broker, name) as consumer:
+        consumer.commit()
+        assert consumer.position(name) == consumer.committed(name) == TAKEN
+        assert consumer.lag(name) == COUNT - TAKEN
+        assert [each.offset for each in consumer.getmany(0, 2)[name]] == [3, 4]
+        assert consumer.getone().offset == 5
+    with pytest.raises(ClientNotRunning):
+        consumer.getone()
+    with consumer:
+        assert consumer.getone().offset == 6
+
+
+def test_a_consumer_without_a_group_restarts_at_the_first_lent_record(shared_broker, name):
+    with reading(shared_broker, name, group_id=None) as consumer:
+        pass
+    with consumer:
+        assert consumer.getone().offset == TAKEN
+
+
+def test_pause_seek_and_unsubscribe_apply_to_the_next_record(shared_broker, name):
+    with reading(shared_broker, name) as consumer:
+        consumer.pause(name)
+        with pytest.raises(KafkaError):
+            consumer.getone(0)
+        consumer.resume(name)
+        assert consumer.getone().offset == TAKEN
+        consumer.seek(name, 30)
+        assert consumer.getone().offset == 30
+        consumer.unsubscribe()
+        with pytest.raises(KafkaError):
+            consumer.getone(0)
+        assert consumer.committed(name) == 31
+
+
+def test_an_error_of_a_deserializer_comes_at_its_record(shared_broker, name):
+    deserialize = pure(lambda value: 1 / (int(value) - 4))
+    with reading(shared_broker, name, value_deserializer=deserialize) as consumer:
+        assert consumer.position(name) == consumer.getone().offset == TAKEN
+        for _ in range(2):
+            with pytest.raises(KafkaError) as caught:
+                consumer.getone()
+        assert isinstance(caught.value.__cause__, ZeroDivisionError)
+        assert consumer.position(name) == 4
+        consumer.seek(*caught.value.seek_to)
+        assert consumer.getone().offset == 5
+
+
+@pytest.mark.parametrize("field", ["key", "value"])
+def test_other_deserializers_run_only_when_their_record_is_read(shared_broker, field):
+    name, calls = TopicPartition(uuid.uuid4().hex, 0), []
+    with Producer(**shared_broker.client_options) as producer:
+        producer.send_many(name.topic, [b"value"] * COUNT, b"key")
+    options = {f"{field}_deserializer": lambda _: calls.append(threading.current_thread().name)}
+    with consumer_of(shared_broker, name, **options) as consumer:
+        for record in itertools.islice(consumer, COUNT):
+            assert calls == ["minikafka.sync"] * (record.offset + 1)
+
+
+def test_a_record_after_an_interrupted_read_does_not_count_as_processed(shared_broker, name):
+    with contextlib.suppress(ZeroDivisionError), reading(shared_broker, name) as consumer:
+        consumer.asyncio_client.put_back_many(consumer.getmany(0, 0))
+        consumer.getone()
+        raise ZeroDivisionError
+    with consumer:
+        assert consumer.getone().offset == 0
+
+
+def test_threads_get_each_record_once(shared_broker, name):
+    with reading(shared_broker, name) as consumer, ThreadPoolExecutor(4) as pool:
+        offsets = pool.map(lambda _: consumer.getone().offset, range(TAKEN, COUNT))
+        assert sorted(offsets) == list(range(TAKEN, COUNT))
+
+
+def test_a_loan_leaves_out_aborted_records(shared_broker):
+    name = TopicPartition(uuid.uuid4().hex, 0)
+    with Producer(**shared_broker.client_options, transactional_id=name.topic) as producer:
+        for number in range(7):
+            producer.begin_transaction()
+            producer.send_and_wait(name.topic, b"%d" % number, partition=0)
+            (producer.abort_transaction if number % 2 else producer.commit_transaction)()
+    with consumer_of(shared_broker, name, isolation_level="read_committed") as consumer:
+        for number in range(0, 7, 2):
+            record = consumer.getone()
+            assert (int(record.value), consumer.position(name)) == (number, record.offset + 1)
+
+
+def test_partitions_take_turns_although_loans_end_within_batches(shared_broker, monkeypatch):
+    monkeypatch.setattr(lending, "monotonic_s", itertools.count().__next__)
+    monkeypatch.setattr(lending, "DECODE_S", 12)
+    with consumer_of(shared_broker, fill(shared_broker, 2, 130), group_id=None) as consumer:
+        turns = itertools.groupby(consumer.getone().partition for _ in range(COUNT))
+        assert max(len(list(turn)) for _, turn in turns) < COUNT / 2
+
+
+def test_a_slow_program_gets_one_batch_of_each_partition_in_turn(shared_broker, monkeypatch):
+    monkeypatch.setattr(lending, "monotonic_s", itertools.count().__next__)
+    monkeypatch.setattr(lending, "TURN_S", 1)
+    with consumer_of(shared_broker, fill(shared_broker, 2, 1), group_id=None) as consumer:
+        assert [consumer.getone().partition for _ in range(10)] == [0, 1] * 5
+
+
+@pytest.fixture(scope="module", params=["plain", "tls"])
+def two_nodes(request) -> Iterator[Cluster]:
+    options = ["--secure"] if request.param == "tls" else []
+    for each in ("heartbeat", "min.heartbeat"):
+        options += ["-c", f"group.consumer.{each}.interval.ms=10"]
+    with Cluster(*options, "-c", "replica.fetch.wait.max.ms=10", nodes=2) as cluster:
+        yield cluster
+
+
+@pytest.mark.long_except("plain")
+def test_a_commit_during_a_loan_has_the_leader_epoch_of_the_last_record(two_nodes):
+    name = TopicPartition(uuid.uuid4().hex, 0)
+    two_nodes.create_topic(name.topic, 1, replicas=1)
+    with AdminClient(**two_nodes.client_options) as admin:
+        for node_id in (1, 2):
+            admin.alter_partition_reassignments({name: [node_id]})
+            block_until(lambda: not admin.list_partition_reassignments())
+            for _ in range(4):
+                two_nodes.produce(name.topic, b"value")
+        with reading(two_nodes, name) as consumer:
+            epoch = consumer.getone().leader_epoch
+            consumer.commit()
+            assert admin.list_group_offsets(name.topic)[name].leader_epoch == epoch
+            assert consumer.getone().leader_epoch > epoch
+
+
+@pytest.mark.long_except("plain-threads", "tls-gevent")
+@pytest.mark.parametrize("host", [[], ["-m", "gevent.monkey"]], ids=["threads", "gevent"])
+def test_random_events_during_loans_skip_and_repeat_no_record(two_nodes, host):
+    count = effort.rounds("LOAN_ROUNDS", 20)
+    arguments = map(json.dumps, (two_nodes.client_config, effort.seed(), count))
+    program = Path(__file__).with_name("random_reads.py")
+    subprocess.run(
+        [sys.executable, *host, program, *arguments], check=True, timeout=DEADLINE_S + 5 * count
+    )
