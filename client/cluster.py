@@ -1,5 +1,8 @@
 """A read-only view of a cluster: brokers, topics, partitions, segments and groups.
 
+Cluster ─┬─ brokers ── Broker ── BrokerTopic ── Replica ──── Segment    what each broker stores
+         └─ topics ───────────── Topic ──────── Partition ── Segment    each partition once
+
 async with Cluster(bootstrap_servers="localhost:9092") as cluster:
     for broker in cluster.brokers: print(broker.id, broker.host, broker.is_controller)
     partition = cluster.topics["orders"].partitions[0]
@@ -52,10 +55,12 @@ from .options.security_options import SecurityOptions
 
 __all__ = [
     "Broker",
+    "BrokerTopic",
     "Cluster",
     "Event",
     "Partition",
     "PartitionOffsets",
+    "Replica",
     "Segment",
     "Topic",
     "Topics",
@@ -417,8 +422,74 @@ class Partition:
 
 
 @dataclass(frozen=True, slots=True)
+class Replica(Partition):
+    """A partition as one broker stores it, as leader or follower.
+
+    It has all members of `Partition`, but its offsets and segments are those of this broker's log.
+    """
+
+    broker_id: int
+
+    @property
+    def is_leader(self) -> bool:
+        """Whether this broker leads the partition."""
+        return self.broker_id == self.leader
+
+    @property
+    def is_in_sync(self) -> bool:
+        """Whether this replica is one of the in-sync replicas."""
+        return self.broker_id in self.in_sync_replicas
+
+    async def offsets(self, replica: int | None = None) -> PartitionOffsets:
+        """Return the offsets of this replica, or of the one on another broker.
+
+        A follower's offsets need its control plane: raises UnsupportedByCluster or CannotConnect.
+        """
+        try:
+            return await Partition.offsets(self, self.broker_id if replica is None else replica)
+        except (UnsupportedByCluster, CannotConnect):
+            if replica is not None or not self.is_leader:
+                raise
+            return await self._list_offsets()
+
+    async def segments(self, replica: int | None = None) -> tuple[Segment, ...]:
+        """Return the segments of this replica, or of the one on another broker, in order.
+
+        Raises UnsupportedByCluster on Apache Kafka, whose protocol does not describe segments.
+        """
+        return await Partition.segments(self, self.broker_id if replica is None else replica)
+
+
+@dataclass(frozen=True, slots=True)
+class BrokerTopic(Topic):
+    """The part of a topic that one broker stores. It has all members of `Topic`."""
+
+    broker_id: int
+
+    @property
+    def partitions(self) -> tuple[Replica, ...]:
+        """The partitions with a replica on this broker, in order of index.
+
+        The others are left out, so a partition's position in the tuple may differ from its `index`.
+        """
+        return tuple(
+            Replica(self.name, each.index, self.running, self.broker_id)
+            for each in self._info.partitions
+            if self.broker_id in each.replicas
+        )
+
+
+class StoredTopics(Topics[T]):
+    """The topics of one broker. A missing one may exist on other brokers."""
+
+    def __missing__(self, name: str) -> T:
+        """Raise UNKNOWN_TOPIC_OR_PARTITION."""
+        raise _unknown(f"this broker stores no partition of {name!r}: see Cluster.topics for all")
+
+
+@dataclass(frozen=True, slots=True)
 class Broker:
-    """A live broker, with its advertised address."""
+    """A live broker, with its advertised address and its topics."""
 
     id: int
     running: GetRunning = field(repr=False)
@@ -442,6 +513,13 @@ class Broker:
     def is_controller(self) -> bool:
         """Whether the metadata names this broker as controller; Kafka in KRaft mode names any."""
         return self.running().network.metadata.controller_id == self.id
+
+    @property
+    def topics(self) -> Topics[BrokerTopic]:
+        """The topics of which this broker stores a partition, including internal ones."""
+        names = sorted(self.running().network.metadata.topics)
+        topics = (BrokerTopic(name, self.running, self.id) for name in names)
+        return StoredTopics((topic.name, topic) for topic in topics if topic.partitions)
 
     @property
     def _address(self) -> BrokerAddress:

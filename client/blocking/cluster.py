@@ -1,12 +1,13 @@
-"""The blocking view of a cluster, its topics and their partitions; see `sync.py`."""
+"""The blocking view of a cluster, its brokers, topics and partitions; see `sync.py`."""
 
 from collections.abc import (
     Mapping,
 )
+from dataclasses import dataclass, field
 from typing import Any, Self
 
 from .. import cluster
-from ..cluster import Broker, Topics
+from ..cluster import StoredTopics, Topics
 from ..options.config import options_of
 from .background_loop import BackgroundLoop, background_loop
 from .wrappers import blocking, finishing, iterating, same_options, starting
@@ -39,9 +40,10 @@ class Cluster:
         return self.asyncio_client.id
 
     @property
-    def brokers(self) -> tuple[Broker, ...]:
+    def brokers(self) -> "tuple[Broker, ...]":
         """The live brokers, in order of id."""
-        return self.asyncio_client.brokers
+        views = self.asyncio_client.brokers
+        return tuple(Broker(each.id, each.running, self.background) for each in views)
 
     @property
     def topics(self) -> "Topics[Topic]":
@@ -66,6 +68,9 @@ class Topic:
         """Created by a Cluster."""
         self._view = view
         self._background = background
+
+    def __repr__(self) -> str:
+        return repr(self._view)
 
     @property
     def name(self) -> str:
@@ -95,6 +100,9 @@ class Partition:
         """Created by a Topic."""
         self.asyncio_client = view
         self.background = background
+
+    def __repr__(self) -> str:
+        return repr(self.asyncio_client)
 
     @property
     def topic(self) -> str:
@@ -129,3 +137,68 @@ class Partition:
     offsets = blocking(cluster.Partition.offsets)
     segments = blocking(cluster.Partition.segments)
     movements = blocking(cluster.Partition.movements)
+
+
+class Replica(Partition):
+    """A partition as one broker stores it, with the offsets and segments of that broker's log."""
+
+    def __init__(self, view: cluster.Replica, background: BackgroundLoop) -> None:
+        """Created by a BrokerTopic."""
+        super().__init__(view, background)
+        self._replica = view
+
+    @property
+    def broker_id(self) -> int:
+        """The id of the broker that stores this replica."""
+        return self._replica.broker_id
+
+    @property
+    def is_leader(self) -> bool:
+        """Whether this broker leads the partition."""
+        return self._replica.is_leader
+
+    @property
+    def is_in_sync(self) -> bool:
+        """Whether this replica is one of the in-sync replicas."""
+        return self._replica.is_in_sync
+
+    def offsets(self, replica: int | None = None) -> cluster.PartitionOffsets:
+        """Return the offsets of this replica, or of the one on another broker."""
+        return self.background.run(self._replica.offsets(replica))
+
+    def segments(self, replica: int | None = None) -> tuple[cluster.Segment, ...]:
+        """Return the segments of this replica, or of the one on another broker, in order."""
+        return self.background.run(self._replica.segments(replica))
+
+
+class BrokerTopic(Topic):
+    """The part of a topic that one broker stores."""
+
+    def __init__(self, view: cluster.BrokerTopic, background: BackgroundLoop) -> None:
+        """Created by a Broker."""
+        super().__init__(view, background)
+        self._stored = view
+
+    @property
+    def broker_id(self) -> int:
+        """The id of the broker."""
+        return self._stored.broker_id
+
+    @property
+    def partitions(self) -> tuple[Replica, ...]:
+        """The partitions with a replica on this broker, in order of index."""
+        return tuple(Replica(each, self._background) for each in self._stored.partitions)
+
+
+# A subclass, because programs compare these brokers, and use them as the asyncio client's.
+@dataclass(frozen=True, slots=True)
+class Broker(cluster.Broker):
+    """A live broker, with its advertised address and its topics."""
+
+    background: BackgroundLoop = field(repr=False, compare=False)
+
+    @property
+    def topics(self) -> Topics[BrokerTopic]:  # pyright: ignore[reportIncompatibleMethodOverride]
+        """The topics of which this broker stores a partition, including internal ones."""
+        views = cluster.Broker(self.id, self.running).topics.items()
+        return StoredTopics((name, BrokerTopic(view, self.background)) for name, view in views)

@@ -38,18 +38,21 @@ import logging
 
 from .admin import AdminClient, DeadLetterTopic
 from .background_loop import log_outside_loop
-from .cluster import Cluster, Partition, Topic
+from .cluster import Broker, BrokerTopic, Cluster, Partition, Replica, Topic
 from .consumer import Consumer
 from .producer import Producer
 from .share_consumer import ShareConsumer
 
 __all__ = [
     "AdminClient",
+    "Broker",
+    "BrokerTopic",
     "Cluster",
     "Consumer",
     "DeadLetterTopic",
     "Partition",
     "Producer",
+    "Replica",
     "ShareConsumer",
     "Topic",
 ]

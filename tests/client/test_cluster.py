@@ -198,6 +198,38 @@ async def test_a_partition_is_found_after_it_has_moved():
         assert await partition.offsets() == PartitionOffsets(0, 0, 0)
 
 
+@pytest.mark.broker_process
+async def test_a_broker_has_the_replicas_that_it_stores():
+    async with (
+        asyncio.timeout(DEADLINE_S),
+        LocalCluster(nodes=2) as nodes,
+        AdminClient(bootstrap_servers=nodes.bootstrap_servers) as admin,
+        Producer(bootstrap_servers=nodes.bootstrap_servers) as producer,
+        Cluster(bootstrap_servers=nodes.bootstrap_servers) as cluster,
+    ):
+        await admin.create_topics(
+            [
+                NewTopic("spread", replica_assignments={0: [1], 1: [2]}),
+                NewTopic("lone", replica_assignments={0: [1]}),
+                NewTopic("copied", replica_assignments={0: [1, 2]}),
+            ]
+        )
+        await producer.send_and_wait("copied", b"v")
+        while len(cluster.topics) < 3:
+            await cluster.refresh()
+        first, second = cluster.brokers
+        assert list(first.topics) == ["copied", "lone", "spread"]
+        assert list(second.topics) == ["copied", "spread"]
+        assert [each.index for each in second.topics["spread"].partitions] == [1]
+        with pytest.raises(UnknownTopicOrPartition):
+            _ = second.topics["lone"]
+        leader, follower = (each.topics["copied"].partitions[0] for each in (first, second))
+        assert (leader.is_leader, follower.is_leader, follower.is_in_sync) == (True, False, True)
+        nodes.brokers[1].kill()  # So the answers can only come from the follower.
+        assert [each.record_count for each in await follower.segments()] == [1]
+        assert (await follower.offsets()).end == 1
+
+
 async def test_use_before_start_or_after_close_is_an_error(shared_broker):
     with pytest.raises(ClientNotRunning, match="not been started"):
         _ = Cluster().topics
@@ -257,7 +289,10 @@ async def test_without_a_control_plane_only_segments_are_unsupported():
         async with Cluster(bootstrap_servers=broker.bootstrap_servers) as cluster:
             partition = cluster.topics["t"].partitions[0]
             assert await partition.offsets() == PartitionOffsets(30, 70, None)
+            replica = cluster.brokers[0].topics["t"].partitions[0]
+            assert await replica.offsets() == PartitionOffsets(30, 70, None)
             for ask in (
+                replica.segments(),
                 partition.segments(),
                 partition.movements(),
                 anext(cluster.events()),

@@ -199,6 +199,10 @@ def test_a_cluster_view_shows_topics_partitions_and_segments(shared_broker):
         assert partition.offsets() == (0, 5, 5)
         (segment,) = partition.segments()
         assert (segment.base_offset, segment.record_count) == (0, 5)
+        (replica,) = broker.topics["sync-cluster"].partitions
+        assert (replica.broker_id, replica.is_leader, replica.is_in_sync) == (broker.id, True, True)
+        assert (replica.offsets(), replica.segments()) == ((0, 5, 5), (segment,))
+        assert {broker} == set(cluster.brokers)
         cluster.refresh()
         assert len(list(cluster.events())) > 1
         with pytest.raises(KafkaError, match="no topic 'nowhere'"):
@@ -207,7 +211,10 @@ def test_a_cluster_view_shows_topics_partitions_and_segments(shared_broker):
         _ = partition.leader
 
 
-VIEWS = [(cluster.Topic, client_sync.Topic), (cluster.Partition, client_sync.Partition)]
+VIEWS = [
+    (getattr(cluster, name), getattr(client_sync, name))
+    for name in ("Topic", "Partition", "BrokerTopic", "Replica")
+]
 
 
 @pytest.mark.parametrize(("view", "face"), VIEWS, ids=lambda each: each.__name__)
