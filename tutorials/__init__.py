@@ -18,4 +18,5 @@ pictures      the system with "you are here", sequence diagrams and timelines
 labs          experiments that `minikafka lab` runs
 demos         small programs to read and run
 demo_command  gives them --help, and one line for an error
+demo_orders   prepares their topic
 """

@@ -39,4 +39,5 @@ def run(main: Callable[..., Awaitable[None]], description: str | None, **flags: 
     except KafkaError as error:
         parser.exit(1, f"{parser.prog}: {error}\n")
     except KeyboardInterrupt:
-        pass  # Ctrl-C is the usual way to end a demo.
+        # Ctrl-C is the usual way to end a demo, so it is not a failure.
+        parser.exit(0, f"\n{parser.prog}: interrupted\n")

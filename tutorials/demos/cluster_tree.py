@@ -3,7 +3,7 @@
 Usage:
 
     minikafka serve                                 in one terminal
-    python tutorials/demos/cluster_tree.py          in another one, while producer.py runs
+    python tutorials/demos/cluster_tree.py          in another one
     python tutorials/demos/cluster_tree.py --once   prints the tree once
 """
 
@@ -13,54 +13,80 @@ from rich.console import Console
 from rich.live import Live
 from rich.tree import Tree
 
-from minikafka import Cluster
-from minikafka.client.cluster import Partition
+from minikafka import Cluster, KafkaError, UnsupportedByCluster
+from minikafka.client.cluster import Broker, Replica
 from minikafka.tutorials.demo_command import BOOTSTRAP, run
 
 REFRESH_S = 1.0
+TIMEOUT_MS = 5000
 
 
-async def draw(cluster: Cluster) -> Tree:
+async def draw(cluster: Cluster, internal: bool) -> Tree:
     """Return the current state of the cluster."""
     await cluster.refresh()
     tree = Tree(f"cluster {cluster.id}")
-    brokers = tree.add("brokers")
     for broker in cluster.brokers:
-        role = ", the controller" if broker.is_controller else ""
-        brokers.add(f"broker {broker.id} at {broker.host}:{broker.port}{role}")
-    topics = tree.add("topics")
-    for topic in cluster.topics.values():
-        branch = topics.add(topic.name)
-        for partition in topic.partitions:
-            await draw_partition(branch, partition)
+        try:
+            tree.children.append(await draw_broker(broker, internal))
+        except KafkaError as error:  # For example, it was killed a moment ago.
+            tree.add(f"broker {broker.id}: {error}")
     return tree
 
 
-async def draw_partition(branch: Tree, partition: Partition) -> None:
-    """Add a partition: its leader, its replicas, its first and next offset, and its segments."""
-    offsets = await partition.offsets()
-    leaf = branch.add(
-        f"partition {partition.index}: leader {partition.leader}, replicas "
-        f"{list(partition.replicas)}, in sync {list(partition.in_sync_replicas)}, "
-        f"offsets {offsets.start} to {offsets.end}"
-    )
-    for segment in await partition.segments():
-        leaf.add(
+async def draw_broker(broker: Broker, internal: bool) -> Tree:
+    """Return a broker with its topics, and the partitions that it stores."""
+    role = ", the controller" if broker.is_controller else ""
+    tree = Tree(f"broker {broker.id} at {broker.host}:{broker.port}{role}")
+    for topic in broker.topics.values():
+        if internal or not topic.is_internal:
+            branch = tree.add(f"topic {topic.name}")
+            for replica in topic.partitions:
+                branch.children.append(await draw_replica(replica))
+    if not tree.children:
+        tree.add("no topics yet; producer.py creates one")
+    return tree
+
+
+async def draw_replica(replica: Replica) -> Tree:
+    """Return one broker's copy of a partition: its role, its first and next offset, its files."""
+    state = "in sync" if replica.is_in_sync else "not in sync"
+    role = "leader" if replica.is_leader else f"follower, {state}"
+    label = f"partition {replica.index}: {role}"
+    try:
+        segments = await replica.segments()
+    except UnsupportedByCluster:  # Apache Kafka does not describe its segments.
+        return Tree(label)
+    offsets = await replica.offsets()
+    tree = Tree(f"{label}, offsets {offsets.start} to {offsets.end}")
+    for segment in segments:
+        tree.add(
             f"segment {segment.base_offset}: {segment.record_count:,} records, "
             f"{segment.size_bytes:,} bytes"
         )
+    return tree
 
 
-async def main(once: bool) -> None:
+async def main(once: bool, internal: bool) -> None:
     """Show the tree, and update it every second."""
-    async with Cluster(bootstrap_servers=BOOTSTRAP) as cluster:
+    console = Console(markup=False)
+    async with Cluster(bootstrap_servers=BOOTSTRAP, request_timeout_ms=TIMEOUT_MS) as cluster:
+        tree = await draw(cluster, internal)
         if once:
-            Console().print(await draw(cluster))
+            console.print(tree)
             return
-        with Live(await draw(cluster), auto_refresh=False) as live:
+        print("Waiting for changes until you press Ctrl-C. If the tree is cut off, use --once.")
+        with Live(tree, console=console, auto_refresh=False) as live:
             while True:
                 await asyncio.sleep(REFRESH_S)
-                live.update(await draw(cluster), refresh=True)
+                try:
+                    live.update(await draw(cluster, internal), refresh=True)
+                except KafkaError as error:
+                    live.update(f"Waiting for the cluster to answer: {error}", refresh=True)
 
 
-run(main, __doc__, once="print the tree once, and exit")
+run(
+    main,
+    __doc__,
+    once="print the tree once, and exit",
+    internal="also show internal topics, such as __consumer_offsets",
+)

@@ -3,27 +3,26 @@
 Usage:
 
     minikafka serve                                 in one terminal
-    python tutorials/demos/producer.py              in another one
-    python tutorials/demos/consumer_group.py        in a third one
+    python tutorials/demos/consumer_group.py        in another one
 """
 
 import asyncio
+from collections.abc import Callable
 
 from minikafka import Consumer
 from minikafka.tutorials.demo_command import BOOTSTRAP, run
-
-TOPIC = "demo-orders"
-SETTLED_S = 1.0
+from minikafka.tutorials.demo_orders import TOPIC, create_topic, new_group, provide_orders
 
 
 class Member:
     """A consumer that reads in a task of its own."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, group: str) -> None:
         self.name = name
         self.consumer = Consumer(
-            TOPIC, bootstrap_servers=BOOTSTRAP, group_id="demo", auto_offset_reset="earliest"
+            TOPIC, bootstrap_servers=BOOTSTRAP, group_id=group, auto_offset_reset="earliest"
         )
+        self.read_count = 0
         self.is_leaving = False
         self.reading = asyncio.create_task(self.read())
 
@@ -36,6 +35,7 @@ class Member:
                     for record in records:
                         order, partition = record.value.decode(), record.partition
                         print(f"  {self.name} reads {order} from partition {partition}")
+                        self.read_count += 1
 
     async def leave(self) -> None:
         """Stop reading, and leave the group."""
@@ -47,30 +47,45 @@ class Member:
         return sorted(each.partition for each in self.consumer.assignment())
 
 
-async def wait_for_assignment(members: list[Member]) -> None:
-    """Wait until the members have shared all partitions for a second, and print their shares."""
-    since = None
-    loop = asyncio.get_running_loop()
-    while since is None or loop.time() - since < SETTLED_S:
+async def wait_until(is_done: Callable[[], bool], members: list[Member]) -> None:
+    """Wait for a condition. If a member fails meanwhile, raise its error."""
+    while not is_done():
         for member in members:
             if member.reading.done():
-                member.reading.result()  # Raises the error that ended it.
-        owned = sorted(each for member in members for each in member.partitions())
-        since = (since or loop.time()) if owned == [0, 1, 2] else None
+                member.reading.result()
         await asyncio.sleep(0.05)
+
+
+async def show_assignment(members: list[Member], partitions: list[int]) -> None:
+    """Wait until each member has a share of the partitions, and print the shares."""
+
+    def is_assigned() -> bool:
+        shares = [member.partitions() for member in members]
+        return all(shares) and sorted(each for share in shares for each in share) == partitions
+
+    print(f"Waiting for the group to divide {len(partitions)} partitions among its members.")
+    await wait_until(is_assigned, members)
     for member in members:
         print(f"{member.name} has the partitions {member.partitions()}")
 
 
 async def main() -> None:
-    """Let three members join, and one leave."""
-    members = [Member(name) for name in ("member 1", "member 2", "member 3")]
-    await wait_for_assignment(members)
-    print("member 3 leaves.")
-    await members.pop().leave()
-    await wait_for_assignment(members)
-    for member in members:
-        await member.leave()
+    """Let three members join and read all orders. Then let one leave."""
+    partitions = await create_topic()
+    count = await provide_orders(partitions)
+    group = new_group("demo")
+    print(f"Three members join the group {group}, to read {count} orders.")
+    members = [Member(f"member {number}", group) for number in (1, 2, 3)]
+    try:
+        await show_assignment(members, partitions)
+        await wait_until(lambda: sum(each.read_count for each in members) >= count, members)
+        print("member 3 leaves.")
+        await members[2].leave()
+        await show_assignment(members[:2], partitions)
+    finally:
+        for member in members:
+            member.reading.cancel()
+        await asyncio.gather(*(member.reading for member in members), return_exceptions=True)
 
 
 run(main, __doc__)

@@ -6,27 +6,19 @@ Usage:
     python tutorials/demos/producer.py              in another one
 """
 
-from minikafka import AdminClient, NewTopic, Producer
+from minikafka import Producer
 from minikafka.tutorials.demo_command import BOOTSTRAP, run
-
-TOPIC = "demo-orders"
+from minikafka.tutorials.demo_orders import ORDERS, TOPIC, create_topic
 
 
 async def main() -> None:
     """Create the topic if necessary, and write twelve orders of three customers."""
-    async with AdminClient(bootstrap_servers=BOOTSTRAP) as admin:
-        if TOPIC not in await admin.list_topics():
-            await admin.create_topics([NewTopic(TOPIC, num_partitions=3)])
+    await create_topic()
     async with Producer(bootstrap_servers=BOOTSTRAP) as producer:
-        for number in range(12):
-            customer = f"customer-{number % 3}"
+        for customer, order in ORDERS:
             # Records with the same key are stored in the same partition, in order.
-            place = await producer.send_and_wait(
-                TOPIC, f"order {number}".encode(), customer.encode()
-            )
-            print(
-                f"order {number} of {customer}: partition {place.partition}, offset {place.offset}"
-            )
+            place = await producer.send_and_wait(TOPIC, order.encode(), key=customer.encode())
+            print(f"{order} of {customer}: partition {place.partition}, offset {place.offset}")
 
 
 run(main, __doc__)

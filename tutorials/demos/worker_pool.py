@@ -3,8 +3,7 @@
 Usage:
 
     minikafka serve                                 in one terminal
-    python tutorials/demos/producer.py              in another one
-    python tutorials/demos/worker_pool.py           in a third one
+    python tutorials/demos/worker_pool.py           in another one
 """
 
 import threading
@@ -12,25 +11,27 @@ import time
 
 from minikafka import Consumer, ConsumerRecord, Pool, Worker
 from minikafka.tutorials.demo_command import BOOTSTRAP, run
-
-TOPIC = "demo-orders"
-RECORDS = 12
+from minikafka.tutorials.demo_orders import TOPIC, create_topic, new_group, provide_orders
 
 
 def handle(record: ConsumerRecord) -> None:
     """Simulate a slow call to another service. The pool runs this function in a thread."""
     time.sleep(0.2)
-    thread = threading.get_native_id()
-    print(f"{record.key.decode()}: {record.value.decode()} is done by thread {thread}")
+    customer, order = (record.key or b"no key").decode(), record.value.decode()
+    # The text includes its newline, so that the lines of two threads do not mix.
+    print(f"{customer}: {order} is done by thread {threading.get_native_id()}\n", end="")
 
 
 async def main() -> None:
-    """Process twelve orders."""
+    """Process all orders of the topic."""
+    count = await provide_orders(await create_topic())
+    group = new_group("demo-pool")
+    print(f"Waiting for the worker to join the group {group}, and to process {count} orders.")
     consumer = Consumer(
-        TOPIC, bootstrap_servers=BOOTSTRAP, group_id="demo-pool", auto_offset_reset="earliest"
+        TOPIC, bootstrap_servers=BOOTSTRAP, group_id=group, auto_offset_reset="earliest"
     )
     async with Worker(consumer, handle, concurrency=Pool(min=2, max=4)) as worker:
-        await worker.run(until=lambda statistics: statistics.done >= RECORDS)
+        await worker.run(until=lambda statistics: statistics.done >= count)
         statistics = worker.statistics
     print(
         f"{statistics.done} records processed. On average, each waited for "
