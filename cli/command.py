@@ -14,7 +14,8 @@ the options of a producer.
 
 import asyncio
 import signal
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Generator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, Literal, TypedDict, TypeVar
@@ -157,6 +158,17 @@ def run_until_terminated(work: Coroutine[Any, Any, T], *, ends_by_signal: bool =
     except KeyboardInterrupt:
         if received and ends_by_signal:
             click.get_current_context().call_on_close(partial(_end_process, received[0]))
+        raise
+
+
+@contextmanager
+def reporting_interruption() -> Generator[None]:
+    """Decorate an experiment, so that it says after Ctrl-C why its results are missing."""
+    try:
+        yield
+    except KeyboardInterrupt:
+        name = click.get_current_context().command_path
+        click.echo(f"\n{name} was interrupted before its end.", err=True)
         raise
 
 

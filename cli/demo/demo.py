@@ -64,6 +64,7 @@ TIMEOUT_MS: Final = 10_000
 )
 @click.option("--keep", is_flag=True, help="Keep the data directories, and print their location.")
 @secure_option
+@command.reporting_interruption()
 def demo(records: int, nodes: str, keep: bool, secure: bool) -> int:
     """Kill nodes under load, and count the records lost.
 

@@ -9,6 +9,7 @@ import click
 
 from ...testing.broker import Broker
 from ...tutorials.labs.burst import MAX_CALL_MS, Burst, Plan, Report
+from ..command import reporting_interruption
 from ..failure import DONE, FAILED
 from ..terminal.progress_reporter import ProgressReporter, progress_reporter
 from .results import describe_machine, results_option, run_lab, scratch_directory, write_json
@@ -32,6 +33,7 @@ from .results import describe_machine, results_option, run_lab, scratch_director
     help="Duration of the burst.",
 )
 @results_option
+@reporting_interruption()
 def burst(rate: int, seconds: int, results: Path) -> int:
     """Send a burst through a task queue, and kill a worker.
 

@@ -24,6 +24,7 @@ from ...testing.ledger import Ledger
 from ...tutorials.labs.cluster_picture import draw_cluster
 from ...tutorials.labs.cluster_view import ClusterView, lines_of, look
 from ..admin.topic_reassign import plan_reassignment
+from ..command import reporting_interruption
 from ..failure import DONE, FAILED
 from ..node.cluster_watch import ClusterWatch
 from ..terminal.progress_reporter import ProgressReporter, progress_reporter
@@ -59,6 +60,7 @@ TIMEOUT_MS: Final = 60_000
 )
 @results_option
 @pictures_option
+@reporting_interruption()
 def cluster(records: int, results: Path, draws: bool) -> int:
     """Show a cluster that loses a node and gets a new one.
 

@@ -7,7 +7,8 @@
     cluster          three nodes; one is killed, and a fourth one joins          cluster.py
 
 tutorials/labs has the experiments. The commands start the nodes, show the progress, and write the
-results as a table, a JSON file and pictures. Ctrl-C keeps the results so far.
+results as a table, a JSON file and pictures. After Ctrl-C, a lab draws no conclusion;
+load-levelling, workers and outputs keep their measurements so far.
 """
 
 import asyncio
@@ -24,6 +25,7 @@ from ...testing.broker import Broker
 from ...tutorials.labs import lessons, pictures
 from ...tutorials.labs.accounts import Mode, Report
 from ...tutorials.labs.load_levelling import Plan, Run
+from ..command import reporting_interruption
 from ..failure import DONE, FAILED, INTERRUPTED
 from ..terminal import table
 from ..terminal.progress_reporter import ProgressReporter, progress_reporter
@@ -128,6 +130,7 @@ def lab() -> None:
 )
 @results_option
 @pictures_option
+@reporting_interruption()
 def load_levelling(
     scale: float, only: Mode | None, results: Path, draws: bool, timeout: float, **options: Any
 ) -> int:
@@ -151,8 +154,8 @@ def load_levelling(
     options["seconds"] *= scale
     plan = Plan(timeout_s=timeout, **options)
     reports, is_interrupted = _measure_all(plan, (only,) if only else MODES)
-    if reports:
-        _write_results(plan, reports, machine, results / "load-levelling", draws)
+    lesson = lessons.INTERRUPTED if is_interrupted else lessons.load_levelling(reports)
+    _write_results(plan, reports, lesson, machine, results / "load-levelling", draws)
     if is_interrupted:
         return INTERRUPTED
     return FAILED if any(each.account.broken_promises for each in reports) else DONE
@@ -166,6 +169,8 @@ def _measure_all(plan: Plan, modes: Sequence[Mode]) -> tuple[list[Report], bool]
             try:
                 reports.append(_measure(plan, mode, reporter))
             except KeyboardInterrupt:  # This run has no results yet.
+                if not reports:
+                    raise
                 return reports, True
             if reports[-1].is_interrupted:
                 return reports, True
@@ -173,10 +178,14 @@ def _measure_all(plan: Plan, modes: Sequence[Mode]) -> tuple[list[Report], bool]
 
 
 def _write_results(
-    plan: Plan, reports: Sequence[Report], machine: dict[str, Any], stem: Path, draws: bool
+    plan: Plan,
+    reports: Sequence[Report],
+    lesson: str,
+    machine: dict[str, Any],
+    stem: Path,
+    draws: bool,
 ) -> None:
     print_outcomes(reports)
-    lesson = lessons.load_levelling(reports)
     click.echo("\n" + "\n".join([lesson, *(f"{each.mode}: {each.pace}" for each in reports)]))
     runs = [asdict(each) for each in reports]
     write_json(stem, {"machine": machine, "lesson": lesson, "plan": asdict(plan), "runs": runs})
@@ -199,11 +208,12 @@ async def _measure_in(
 ) -> Report:
     """Run one service, with a node if it needs one."""
     if mode == "direct":
-        return await Run(plan, mode, "", directory, reporter.progress).measure()
+        return await Run(plan, mode, "", directory, reporter.progress).measure(allow_partial=True)
     node = Broker(data_dir=directory / "node-1", environment=os.environ)
     try:
         await asyncio.to_thread(node.start)
-        return await Run(plan, mode, node.bootstrap_servers, directory, reporter.progress).measure()
+        run = Run(plan, mode, node.bootstrap_servers, directory, reporter.progress)
+        return await run.measure(allow_partial=True)
     finally:
         await asyncio.to_thread(node.stop)
 
@@ -213,7 +223,7 @@ def print_outcomes(reports: Sequence[Report]) -> None:
     columns = ["requests", *(each.mode for each in reports)]
     accounts = [asdict(each.account) for each in reports]
     rows: list[list[str]] = [
-        [name.replace("_", " "), *(f"{account[name]:,}" for account in accounts)]
+        [name.replace("_", " "), *(_number(account[name]) for account in accounts)]
         for name in accounts[0]
     ]
     rows.append(["median latency (ms)", *(_number(each.latency_p50_ms) for each in reports)])
@@ -221,9 +231,8 @@ def print_outcomes(reports: Sequence[Report]) -> None:
         ["99th percentile latency (ms)", *(_number(each.latency_p99_ms) for each in reports)]
     )
     rows.append(["most unfinished requests", *(f"{max(each.curves.depth):,}" for each in reports)])
-    rows.append(
-        ["time to finish after the burst (s)", *(f"{each.drain_s:.1f}" for each in reports)]
-    )
+    drains_s = ("-" if each.is_interrupted else f"{each.drain_s:.1f}" for each in reports)
+    rows.append(["time to finish after the burst (s)", *drains_s])
     click.echo()
     table.show("table", columns, rows)
 

@@ -16,6 +16,7 @@ from ...tutorials.labs.cell import Cell, Series, series_of
 from ...tutorials.labs.work import Kind
 from ...tutorials.labs.workers import KINDS, SWEEP_KINDS, Trial, matrix, measure_all, sweep
 from ...tutorials.labs.workers import outputs as output_trials
+from ..command import reporting_interruption
 from ..failure import DONE, FAILED, INTERRUPTED
 from ..terminal import table
 from ..terminal.progress_reporter import ProgressReporter, progress_reporter
@@ -38,13 +39,13 @@ COLUMNS: Final = (
     "size",
     "finished",
     "mean_ms",
-    "least_ms",
-    "most_ms",
-    "half_ms",
-    "99_of_100_ms",
+    "min_mean_ms",
+    "max_mean_ms",
+    "p50_ms",
+    "p99_ms",
     "waited_ms",
     "worked_ms",
-    "a_second",
+    "per_second",
 )
 
 
@@ -76,6 +77,7 @@ repeat_option: Final = click.option(
 )
 @results_option
 @pictures_option
+@reporting_interruption()
 def workers(
     scale: float,
     repeat: int,
@@ -125,6 +127,7 @@ def workers(
 @repeat_option
 @results_option
 @pictures_option
+@reporting_interruption()
 def outputs(records: int, repeat: int, results: Path, draws: bool) -> int:
     """Compare threads that print to fast and slow outputs.
 
@@ -159,13 +162,13 @@ def _measure(
         try:
             run_lab(_measure_trials(cells, trials, directory, reporter))
         except KeyboardInterrupt:
+            if not cells:
+                raise
             is_interrupted = True
-    if not cells:
-        return INTERRUPTED
     click.echo()
     series = series_of(cells)
     table.show("table", COLUMNS, map(_row, series))
-    lesson = lesson_of(series)
+    lesson = lessons.INTERRUPTED if is_interrupted else lesson_of(series)
     click.echo(f"\n{lesson}")
     written = [asdict(cell) for cell in cells]
     write_json(results / name, {"machine": machine, "lesson": lesson, "cells": written})

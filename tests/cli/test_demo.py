@@ -95,11 +95,14 @@ def test_a_signal_stops_the_demo_and_its_nodes(
 ) -> None:
     command = [sys.executable, "-m", "minikafka.cli.main", "demo", "--nodes", nodes]
     environment = os.environ | {"TMPDIR": str(tmp_path)}
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment) as process:
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment
+    ) as process:
         assert process.stdout is not None
         address = re.search(rb"ready at (\S+) after", process.stdout.readline())
         process.send_signal(number)
         assert process.wait(DEADLINE_S) == 130
+        assert b"interrupted" in process.stderr.read()
     assert address is not None
     assert minikafka("topic", "list", "-b", address[1].decode()).status == 3
     assert list(tmp_path.iterdir()) == []

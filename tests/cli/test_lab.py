@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.tutorials.labs import pictures
+from minikafka.tutorials.labs import lessons, pictures
 from minikafka.tutorials.labs.cell import Load
 from minikafka.tutorials.labs.workers import Trial, outputs
 
@@ -43,20 +43,62 @@ def test_a_missing_matplotlib_is_reported_before_the_run(
     assert "pip install matplotlib" in outcome.err
 
 
-@pytest.mark.long
-def test_ctrl_c_keeps_the_results_so_far(tmp_path: Path) -> None:
-    command = [sys.executable, "-m", "minikafka.cli.main", "lab", "load-levelling"]
-    command += ["--rate", "100", "--seconds", "30", "--no-pictures", "--results", str(tmp_path)]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=os.environ) as process:
-        assert process.stdout is not None
-        process.stdout.readline()  # The first line describes the run.
-        assert b"10 %" in process.stdout.readline()
+def interrupt(arguments: str, after: str, results: Path) -> str:
+    """Press Ctrl-C when a lab prints the text `after`; return what it prints from then on."""
+    command = [sys.executable, "-m", "minikafka.cli.main", "lab", *arguments.split()]
+    with subprocess.Popen(
+        [*command, "--results", results],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        env=os.environ | {"TMPDIR": str(results)},
+        text=True,
+    ) as process:
+        assert any(after in line for line in process.stdout)
         process.send_signal(signal.SIGINT)
-        process.stdout.read()
-        assert process.wait(DEADLINE_S) == 130
-    (run,) = json.loads((tmp_path / "load-levelling.json").read_text())["runs"]
-    assert run["is_interrupted"]
-    assert 0 < run["account"]["answered"] <= run["account"]["sent"] < 3000
+        output, _ = process.communicate(timeout=DEADLINE_S)
+    assert process.returncode == 130, output
+    assert output.count(" interrupted") == 1, output
+    assert "Traceback" not in output
+    assert list(results.glob("minikafka-lab-*")) == []
+    return output
+
+
+@pytest.mark.long_except("queued")
+@pytest.mark.parametrize("mode", ["direct", "queued"])
+def test_ctrl_c_keeps_the_measurements_and_counts_no_losses(tmp_path: Path, mode: str) -> None:
+    interrupt(
+        f"load-levelling --only {mode} --rate 100 --seconds 15 --no-pictures", "10 %", tmp_path
+    )
+    written = json.loads((tmp_path / "load-levelling.json").read_text())
+    (run,) = written["runs"]
+    assert (written["lesson"], run["is_interrupted"]) == (lessons.INTERRUPTED, True)
+    assert 0 < run["account"]["answered"] <= run["account"]["sent"]
+    assert (run["account"]["lost"], run["account"]["broken_promises"]) == (None, None)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("arguments", ["workers --scale 0.001", "outputs --records 2"])
+def test_an_interrupted_comparison_names_no_winner(tmp_path: Path, arguments: str) -> None:
+    interrupt(f"{arguments} --no-pictures", " 1/", tmp_path)
+    (file,) = tmp_path.glob("*.json")
+    assert json.loads(file.read_text())["lesson"] == lessons.INTERRUPTED
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("arguments", "after"),
+    [
+        ("load-levelling --only queued", "requests"),
+        ("workers", "measurements"),
+        ("burst --rate 100 --seconds 20", "10 %"),
+        ("cluster", "1. Three"),
+    ],
+)
+def test_a_lab_without_results_says_that_it_was_interrupted(
+    tmp_path: Path, arguments: str, after: str
+) -> None:
+    interrupt(arguments, after, tmp_path)
+    assert list(tmp_path.glob("*.json")) == []
 
 
 def test_workers_repeats_each_measurement_and_prints_it_once(

@@ -10,7 +10,7 @@ with a queue, those answered and not processed.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate
 from typing import Final, Literal
 
@@ -31,7 +31,11 @@ SHORT_INTERVAL_S: Final = 0.2
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """The number of requests with each outcome."""
+    """The number of requests with each outcome.
+
+    `lost` and `broken_promises` are None for an interrupted run, because its unfinished requests
+    might still have been processed.
+    """
 
     sent: int
     answered: int
@@ -40,8 +44,8 @@ class Account:
     failed: int
     finished: int
     finished_unanswered: int
-    lost: int
-    broken_promises: int
+    lost: int | None
+    broken_promises: int | None
     delivered_again: int
 
 
@@ -100,9 +104,10 @@ def report_of(mode: Mode, outcomes: Outcomes, finished: Finished, is_interrupted
     answered = sorted(outcomes.answered_latencies_s())
     load_s = max(outcomes.started_s, default=0.0)
     last_s = max((at for at, _ in finished.values()), default=outcomes.began) - outcomes.began
+    account = account_of(outcomes, finished)
     return Report(
         mode=mode,
-        account=account_of(outcomes, finished),
+        account=replace(account, lost=None, broken_promises=None) if is_interrupted else account,
         pace=pace_of(outcomes),
         curves=curves_of(outcomes, finished, mode == "queued"),
         latency_p50_ms=percentile(answered, 50) * 1000 if answered else None,

@@ -78,17 +78,16 @@ class Child:
             raise ChildFailed(f"a process of the lab failed: {self}")
 
     async def stop(self) -> None:
-        """Stop the process, if it is running: with SIGTERM, and after a timeout with SIGKILL."""
+        """Stop the process with SIGTERM, and with SIGKILL after a timeout or a cancellation."""
         process = self._process
         if process is None or process.returncode is not None:
             return
         process.terminate()
         try:
-            async with asyncio.timeout(STOP_TIMEOUT_S):
-                await process.wait()
-        except TimeoutError:
-            process.kill()
-            await process.wait()
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(process.wait(), STOP_TIMEOUT_S)
+        finally:
+            await self.kill()
 
     async def kill(self) -> None:
         """End the process with SIGKILL, if it is running."""

@@ -8,6 +8,8 @@ from .cell import Series
 
 ENOUGH: Final = 0.9
 """A pool is large enough if it reaches this share of the best pool's throughput."""
+INTERRUPTED: Final = "The lab was interrupted. Its figures are incomplete, and allow no conclusion."
+"""Replaces the lesson of a lab that did not run to its end."""
 
 
 def load_levelling(reports: Sequence[Report]) -> str:

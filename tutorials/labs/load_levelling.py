@@ -8,13 +8,12 @@ Generator, service and workers are separate processes, and so is the broker, whi
 starts. Each request occupies one of `slots` while it is processed. Both runs have the same number
 of slots; by default, the service can process half of the load. At the end, accounts.py compares
 the response to each request with the sink, which lists the processed requests.
-
-Ctrl-C ends a run early; the result then covers the time until then.
 """
 
 import asyncio
 import pickle
 from collections.abc import Callable
+from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -99,14 +98,18 @@ class Run:
         self._service: Child | None = None
         self._members: list[Child] = []
 
-    async def measure(self) -> Report:
-        """Run the experiment and return its results; raises ChildFailed or KafkaError."""
+    async def measure(self, *, allow_partial: bool = False) -> Report:
+        """Run the experiment and return its results; raises ChildFailed or KafkaError.
+
+        A cancellation stops all processes. With `allow_partial`, the call then returns the
+        measurements so far, if there are any, instead of raising CancelledError.
+        """
         try:
-            return await self._measure()
+            return await self._measure(allow_partial)
         finally:
             self._sink.close()
 
-    async def _measure(self) -> Report:
+    async def _measure(self, allow_partial: bool) -> Report:
         is_interrupted = False
         try:
             await self._start()
@@ -114,6 +117,8 @@ class Run:
             if self._mode == "queued":
                 await self._watch_drain()
         except asyncio.CancelledError:
+            if not allow_partial:
+                raise
             is_interrupted = True
         finally:
             await self._stop()
@@ -180,9 +185,10 @@ class Run:
 
     async def _stop(self) -> None:
         """Stop all processes: first the generator, then the service, then the workers."""
-        for each in (self._generator, self._service, *self._members):
-            if each is not None:
-                await each.stop()
+        async with AsyncExitStack() as stack:  # It stops the others if Ctrl-C interrupts one stop.
+            for each in (*self._members, self._service, self._generator):
+                if each is not None:
+                    stack.push_async_callback(each.stop)
 
     def _outcomes(self) -> Outcomes:
         return pickle.loads(self._outcomes_file.read_bytes())  # noqa: S301 (our own process)

@@ -79,14 +79,26 @@ async def test_an_interrupted_run_keeps_what_was_measured(tmp_path: Path):
             some_are_finished.set()
 
     plan = Plan(rate=RATE, seconds=600, timeout_s=30, work_ms=10)
-    run = asyncio.create_task(Run(plan, "direct", "", tmp_path, look).measure())
+    run = asyncio.create_task(Run(plan, "direct", "", tmp_path, look).measure(allow_partial=True))
     async with asyncio.timeout(DEADLINE_S):
         await some_are_finished.wait()
         run.cancel()
         report = await run
     assert report.is_interrupted
     assert 0 < report.account.answered <= report.account.sent < plan.count
-    assert report.account.broken_promises == 0
+    assert (report.account.lost, report.account.broken_promises) == (None, None)
+
+
+@pytest.mark.starts_process
+async def test_a_cancelled_run_has_no_report_and_leaves_no_process(tmp_path: Path):
+    def cancel(what: str, done: int, total: int) -> None:
+        task.cancel()
+
+    run = Run(Plan(rate=RATE, seconds=600), "direct", "", tmp_path, cancel)
+    task = asyncio.create_task(run.measure())
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    assert (run._generator.is_running, run._service.is_running) == (False, False)
 
 
 async def test_a_service_that_dies_ends_the_lab_with_a_sentence(tmp_path: Path):
