@@ -1,10 +1,11 @@
 """Follow the README as a newcomer does: every command in order, in a fresh clone (`make readme`).
 
-    ```sh        typed into the first terminal; a command that runs until Ctrl-C is left running
-                 until the next one of them
-    ```console   typed into a second terminal: each `$ ` line, and the output that it must have
+    ```sh        a server is left running in the first terminal, until the next one starts; other
+                 commands are typed into the second terminal
+    ```console   typed into the second terminal: each `$ ` line, and the output that it must have
     ```python    a program, run in the second terminal; if its first line is `# NAME.py`, it is
                  saved under this name, for a worker that runs until it has handled a record
+    ```text      directly below a program, the output that it must have
 
 The first block is pasted as a whole, and must end with the output below it. A short `make burst`
 follows. The brokers use their default ports: 9092 to 9094 and 19092 to 19094 must be free.
@@ -92,7 +93,7 @@ def follow(text: str, directory: Path) -> None:
     """Run every block of the README."""
     subprocess.run(["git", "clone", "--quiet", ROOT, directory / "minikafka"], check=True)
     first = Terminal(directory / "minikafka")
-    second: Terminal | None = None
+    second = Terminal(directory / "minikafka")
     is_serving = False
     screen = FIRST_SCREEN.match(text, text.index("```"))
     assert screen, "the first block has no output"
@@ -110,21 +111,21 @@ def follow(text: str, directory: Path) -> None:
                     first.start(command)
                     is_serving = True
                 elif command.startswith(WORKER):
-                    assert second is not None
                     second.start(command, HANDLED)
                     second.stop()
                 else:
-                    (second or first).run(command)
+                    second.run(command)
             continue
-        if second is None:
-            second = Terminal(directory / "minikafka")
-            second.run(". .venv/bin/activate")
         if kind == "python" and (name := FILE_NAME.match(block)):
-            (directory / "minikafka" / name[1]).write_text(block)
+            folder = Path(second.run("pwd").strip())
+            assert not (folder / ".git").exists(), "the reader is still in the clone"
+            (folder / name[1]).write_text(block)
             continue
         if kind == "python":
             output = second.run(f"python - <<'END OF PROGRAM'\n{block}\nEND OF PROGRAM")
             assert output, f"prints nothing:\n{block}"
+            if f"{block}```\n\n```text" in text:
+                assert f"```text\n{output}```" in text, output
             print(output, end="", flush=True)
             continue
         for command, expected in COMMAND.findall(block):
@@ -134,8 +135,7 @@ def follow(text: str, directory: Path) -> None:
     if is_serving:
         first.stop()
     for terminal in (first, second):
-        if terminal is not None:
-            terminal.close()
+        terminal.close()
 
 
 def test_another_project(directory: Path) -> None:

@@ -36,6 +36,8 @@ FRONT: Final = {
     "docs/README.ko.md": "index.ko.md",
     "tutorials/README.md": "tutorials/index.md",
     "tutorials/choosing_values.md": "tutorials/choosing_values.md",
+    "tutorials/demos/README.md": "tutorials/demos.md",
+    "tutorials/demos/README.ko.md": "tutorials/demos.ko.md",
     "tutorials/interview_questions.md": "tutorials/interview_questions.md",
     "tutorials/small_broker.py": "tutorials/small_broker.md",
     "tutorials/ko/README.md": "tutorials/ko/index.md",

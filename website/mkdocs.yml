@@ -65,6 +65,7 @@ nav:
           - Interview questions: tutorials/interview_questions.md
           - The small broker: tutorials/small_broker.md
           - Which value to choose: tutorials/choosing_values.md
+          - Demos: tutorials/demos.md
           - Lab 1, load levelling: labs/load-levelling.md
           - Lab 2, workers: labs/workers.md
           - Lab 3, a cluster: labs/cluster.md
@@ -159,6 +160,8 @@ nav:
       - 용어집: glossary.ko.md
       - 면접 질문: tutorials/ko/interview_questions.md
       - 어떤 값을 고를까: tutorials/ko/choosing_values.md
+      - 작은 브로커에서 정식 브로커로: small-to-full.ko.md
+      - 데모: tutorials/demos.ko.md
       - 실습 1, 부하 평준화: labs/load-levelling.ko.md
       - 실습 2, 워커: labs/workers.ko.md
       - 실습 3, 클러스터: labs/cluster.ko.md

@@ -41,3 +41,8 @@ def test_the_excerpts_are_short():
     lengths = {each: len(source_of(*each).splitlines()) for each in EXCERPT.findall(PAGE)}
     assert lengths
     assert [each for each, lines in lengths.items() if lines > MAX_EXCERPT_LINES] == []
+
+
+def test_the_korean_page_names_the_same_code():
+    korean = (ROOT / "docs/small-to-full.ko.md").read_text()
+    assert CODE_REFERENCE.findall(korean) == CODE_REFERENCE.findall(PAGE)
