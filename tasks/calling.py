@@ -18,7 +18,15 @@ class UnknownTask(LookupError, NotCalled):
     """A worker does not have the task of a job, or its function does not take the job's arguments.
 
     The job is offered to the workers again for about a day, which uses none of its attempts.
+    For wrong arguments, the error is also a TypeError.
     """
+
+
+class _UnknownTaskArguments(UnknownTask, TypeError):
+    """The function does not take the job's arguments; callers may catch this as a TypeError."""
+
+
+_UnknownTaskArguments.__name__ = UnknownTask.__name__  # Dead letters store it, and hooks match it.
 
 
 def call_task(
@@ -48,4 +56,4 @@ async def _awaited(name: str, function: object, result: Coroutine[Any, Any, obje
 def _raise_if_refused(name: str, function: object, error: TypeError) -> None:
     if has_refused_arguments(function, error):
         text = f"the task {name!r} of this worker does not take the job's arguments: {error}"
-        raise UnknownTask(text) from None
+        raise _UnknownTaskArguments(text) from None

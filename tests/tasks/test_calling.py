@@ -2,9 +2,11 @@
 
 import functools
 import inspect
+import pickle
 
 import pytest
 
+from minikafka.client.work.failure_report import describe
 from minikafka.tasks import Job, Queue, UnknownTask, current_attempt
 
 
@@ -64,10 +66,19 @@ async def test_only_arguments_that_the_function_refuses_make_a_job_unknown(kind)
 
     assert await run(1) == await run(number=1) == 2
     for args, kwargs in ([1], {"language": "ko"}), ([1, 2], {}), ([], {}):
-        with pytest.raises(UnknownTask):
+        with pytest.raises(UnknownTask) as refused:
             await run(*args, **kwargs)
-    with pytest.raises(TypeError):
+        assert isinstance(pickle.loads(pickle.dumps(refused.value)), TypeError)  # noqa: S301
+        assert describe(refused.value).startswith("UnknownTask:")  # Dead letters store this.
+    with pytest.raises(TypeError) as failed:
         await run("one")
+    assert not isinstance(failed.value, UnknownTask)
+
+
+def test_a_missing_task_is_not_a_type_error():
+    with pytest.raises(UnknownTask) as missing:
+        Queue("mail").call(Job.create("add"))
+    assert not isinstance(missing.value, TypeError)
 
 
 def test_the_type_errors_of_a_decorator_and_of_a_recursive_call_are_failures():
@@ -79,8 +90,9 @@ def test_the_type_errors_of_a_decorator_and_of_a_recursive_call_are_failures():
         recurse.func(number, number)
 
     for task in queue.tasks:
-        with pytest.raises(TypeError):
+        with pytest.raises(TypeError) as failed:
             queue.call(Job.create(task, [1]))
+        assert not isinstance(failed.value, UnknownTask)
 
 
 def test_a_job_with_a_new_argument_waits_for_a_new_worker(name, queues, shared_broker):
