@@ -9,6 +9,7 @@ docs/django.md is its guide.
 
 backend        what Django calls: enqueue, flags and checks
 queue          the Queue that finds Django's tasks and runs them
+job_state      gives a job the connections, caches and language that a request would have
 failure_log    keeps Django from logging and mailing each failed attempt
 schedules      declares periodic jobs
 hooks          declares the hooks for dead letters

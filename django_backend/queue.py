@@ -3,15 +3,15 @@
 import inspect
 import sys
 import traceback
-from collections.abc import Generator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, contextmanager
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
 from contextvars import ContextVar
 from datetime import datetime
 from functools import cache, partial
 from typing import Any, Final, cast
 
 from asgiref.sync import async_to_sync, sync_to_async
-from django.db import DEFAULT_DB_ALIAS, connections
+from django.db import DEFAULT_DB_ALIAS
 from django.utils import timezone
 from django.utils.module_loading import import_string
 
@@ -43,9 +43,10 @@ from ..tasks.queue import Queue
 from ..tasks.task import Task
 from ..tasks.worker.tries import tries_after
 from .database import DjangoDatabase
-from .event_loop import shared_loop, using_shared_loop
+from .event_loop import shared_loop
 from .failure_log import reporting_failure
 from .framework import BaseTaskBackend, base, signals
+from .job_state import like_a_request
 from .task_modules import warn_if_not_imported
 
 Status = base.TaskResultStatus
@@ -114,9 +115,9 @@ class DjangoQueue(Queue):
             await super().acancel(job_id)
 
     def call(self, job: Job) -> None:
-        """Run a job, and close the database connections around it as around a request."""
+        """Run a job, with the connections and other state that Django gives to a request."""
         if (hook := self.on_dead_hooks.get(job.task)) is not None:
-            with _like_a_request():
+            with like_a_request():
                 if is_unfinished(result := hook(*hook_arguments(job))):
                     async_to_sync(finish)(result, self.limits.timeout_s)
             return
@@ -127,7 +128,7 @@ class DjangoQueue(Queue):
             )
         run_after = _like(timezone.now(), job.run_after)
         task = task.using(backend=self._backend.alias, queue_name=self.name, run_after=run_after)
-        with _like_a_request():
+        with like_a_request():
             self._attempt(task, job)
 
     def handle(self, record: ConsumerRecord) -> object:
@@ -243,24 +244,6 @@ def _by_path(path: str) -> Lifespan:
 def _is_testing() -> bool:
     """Return whether a test runner has called `setup_test_environment`, as pytest-django does."""
     return hasattr(getattr(sys.modules.get("django.test.utils"), "_TestState", None), "saved_data")
-
-
-@contextmanager
-def _like_a_request() -> Generator[None]:
-    # Only a TestCase is in a transaction here, and needs to keep it.
-    kept = [each for each in connections.all(initialized_only=True) if each.in_atomic_block]
-    _close_old_connections(kept)
-    try:
-        with using_shared_loop():
-            yield
-    finally:
-        _close_old_connections(kept)
-
-
-def _close_old_connections(kept: Sequence[object]) -> None:
-    for connection in connections.all(initialized_only=True):
-        if connection not in kept:
-            connection.close_if_unusable_or_obsolete()
 
 
 def _like(now: datetime, time: datetime | None) -> datetime | None:

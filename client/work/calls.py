@@ -15,12 +15,14 @@ import contextlib
 import inspect
 import os
 import sys
+import threading
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
 from contextvars import Context, copy_context
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any, Final, NamedTuple
+from weakref import WeakSet
 
 from ..record import ConsumerRecord
 from .handler import ATTEMPT, Handler, HandlerTimeout
@@ -32,6 +34,9 @@ _NOT_RUN: Final[tuple[type, ...]] = (
     contextlib.AsyncContextDecorator,
 )
 _UNFINISHED: Final[Any] = (CoroutineType, *_NOT_RUN, Future, asyncio.Future, Coroutine)
+
+HANDLER_THREADS: Final = WeakSet[threading.Thread]()
+"""The threads that only call handlers: those of a pool, and the main thread of a child process."""
 
 Ask = Callable[[], None]
 """Called immediately before the handler; it may block, or raise NotStarted (see starts)."""

@@ -34,7 +34,7 @@ from typing import Final, cast
 
 from ..lifecycle.signals import STOP_SIGNALS, OwnHandler
 from ..record import ConsumerRecord
-from .calls import Ask, HandlerCall
+from .calls import HANDLER_THREADS, Ask, HandlerCall
 from .failure_report import FailureReport, drop_frames, report_of
 from .handler import (
     CannotStartHandler,
@@ -264,6 +264,7 @@ def _serve(connection: Connection, handler: Handler, needs_results: bool) -> Non
         signal.signal(number, OwnHandler(_ignore))
     if sys.platform != "win32":
         _lead_group(connection)
+    HANDLER_THREADS.add(threading.current_thread())
     with connection, contextlib.closing(HandlerCall(handler)) as call:
         connection.send(None)
         while True:

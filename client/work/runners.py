@@ -35,6 +35,7 @@ from typing import Any, Final, Protocol
 from ..network.network import Signal
 from ..record import ConsumerRecord
 from .calls import (
+    HANDLER_THREADS,
     Ask,
     ThreadCall,
     end_if_forked,
@@ -488,6 +489,7 @@ class ThreadRunner:
     def _serve(self) -> None:
         """Process records in one thread, until the queue returns None."""
         thread, process_id = threading.current_thread(), os.getpid()
+        HANDLER_THREADS.add(thread)
         try:
             with contextlib.closing(self._make_call()) as call:
                 self._calls[thread] = call
