@@ -10,6 +10,10 @@ If a child exits before it responds, the attempt has failed, and a new child is 
 next. A child that exceeds the timeout is killed. When the parent exits, for any reason, the child
 ends too.
 
+If the first child cannot start, the program is probably wrong, and the worker stops. If a later one
+cannot, the cause is probably an outage, for example of a database that the child connects to. The
+thread then tries again with a backoff, and takes no record until it has a child.
+
 Each child leads a process group, which has the processes that the handler starts. When a child is
 killed or crashes, the whole group is killed, so that no part of an attempt runs beside the next.
 The group has its own session: a terminal would stop a background group that uses it.
@@ -20,6 +24,7 @@ handler, and to import the main script without starting its work (`if __name__ =
 """
 
 import contextlib
+import logging
 import multiprocessing
 import os
 import pickle
@@ -45,9 +50,14 @@ from .handler import (
     HandlerTimeout,
     decision_of,
 )
+from .starts import NotStarted
+
+log = logging.getLogger("minikafka.client.worker")
 
 START_TIMEOUT_S: Final = 60.0
 START_ATTEMPTS: Final = 3
+START_BACKOFF_S: Final = 0.5
+START_BACKOFF_MAX_S: Final = 15.0
 END_TIMEOUT_S: Final = 5.0
 CRASH_TIMEOUT_S: Final = 1.0
 """How long to wait for a child to exit after it has closed the pipe.
@@ -118,7 +128,10 @@ class HandlerProcess:
         """Kills the child's group, once. At exit, multiprocessing calls it before it waits."""
         self._is_ready = False
         self._is_busy = False
-        self._is_abandoned = False
+        self._has_ever_started = False
+        self._backoff_s = 0.0
+        """The wait before the next start of a child; 0 unless the last start has failed."""
+        self._abandoned = threading.Event()
         self.start_error: CannotStartHandler | None = None
         try:
             self._send(None)
@@ -134,14 +147,14 @@ class HandlerProcess:
     ) -> object:
         """Process a record in the child and return the result; raises the exceptions in `handler`.
 
-        The result is None unless `needs_results` is set.
+        The result is None unless `needs_results` is set. After NotStarted, call `prepare_next`.
         """
         timeout_s = timeout_s or self._timeout_s
         connection = self._send(pickle.dumps((record, attempt)), ask)
         self._is_busy = True
         self._call_count += 1
         try:
-            if self._is_abandoned:  # while the record was being sent
+            if self._abandoned.is_set():  # while the record was being sent
                 self._kill()
             if not connection.poll(timeout_s):
                 self._end(grace_s=0)
@@ -161,16 +174,21 @@ class HandlerProcess:
         return result
 
     def prepare_next(self) -> None:
-        """If the child has made `max_calls` calls, let it exit cleanly and start a new one."""
-        if self._call_count == self._max_calls:
-            self._end()
-            if not self._is_abandoned:
-                with contextlib.suppress(CannotStartHandler):  # The next call tries again.
+        """Replace a child that has made `max_calls` calls, or that could not start.
+
+        This blocks until the new child is ready, or until `abandon` is called.
+        """
+        if self._call_count != self._max_calls and not self._backoff_s:
+            return
+        self._end()
+        with contextlib.suppress(CannotStartHandler):  # The next call raises it again.
+            while self._child is None and not self._abandoned.wait(self._backoff_s):
+                with contextlib.suppress(NotStarted):
                     self._send(None)
 
     def abandon(self) -> None:
-        """From another thread: kill the child if it processes a record."""
-        self._is_abandoned = True
+        """From another thread: kill the child if it processes a record, and start no new one."""
+        self._abandoned.set()
         if self._is_busy:
             self._kill()
 
@@ -182,7 +200,8 @@ class HandlerProcess:
         """Send `data` to the child, and return its pipe; first start a new child if there is none.
 
         `ask` is called just before sending. With None as `data`, this only waits until the child is
-        ready. Raises CannotStartHandler if the child exits START_ATTEMPTS times.
+        ready. Raises CannotStartHandler if the first child exits START_ATTEMPTS times, and
+        NotStarted if a later one does not start.
         """
         status = ""
         for _ in range(START_ATTEMPTS):
@@ -197,17 +216,30 @@ class HandlerProcess:
                 return connection
             except (EOFError, OSError) as error:
                 status = self._end() or str(error)
+                if self._has_ever_started and not self._is_ready:
+                    self._back_off(status)
+                    raise NotStarted from None
         raise CannotStartHandler(
             f"the handler process exited {START_ATTEMPTS} times before it got a record, the last "
-            f"time with {status}; see its output on stderr. A script must "
-            f"start the worker under `if __name__ == '__main__':`"
+            f"time with {status}; see its output on stderr"
+        )
+
+    def _back_off(self, status: str) -> None:
+        self._backoff_s = min(2 * self._backoff_s or START_BACKOFF_S, START_BACKOFF_MAX_S)
+        log.warning(
+            "a new handler process did not start (%s), trying again in %.1f s; see its output on "
+            "stderr",
+            *(status, self._backoff_s),
         )
 
     def _wait_until_ready(self, connection: Connection) -> None:
         if not connection.poll(START_TIMEOUT_S):
             raise EOFError
         connection.recv()
-        self._is_ready = True
+        if self._backoff_s:
+            log.info("a new handler process has started")
+        self._is_ready = self._has_ever_started = True
+        self._backoff_s = 0.0
 
     def _start(self) -> tuple[SpawnProcess, Connection]:
         self._is_ready, self._call_count = False, 0

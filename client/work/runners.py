@@ -47,7 +47,7 @@ from .calls import (
 from .handler import ATTEMPT, CannotStartHandler, Handler, is_generator, may_be_async
 from .in_flight import Work
 from .real_time import monotonic_s
-from .starts import Starts
+from .starts import NotStarted, Starts
 
 
 @dataclass(frozen=True, slots=True)
@@ -501,6 +501,8 @@ class ThreadRunner:
                     ask = self._starts and partial(self._starts.wait_in_thread, work)
                     try:
                         work.result = call(work.record, work.failures + 1, work.timeout_s, ask)
+                    except NotStarted as refusal:
+                        work.began_s, error = 0.0, refusal
                     except BaseException as failure:  # noqa: BLE001 - SystemExit too
                         end_if_forked(process_id, failure)
                         error = failure

@@ -4,6 +4,7 @@ The handlers record their calls; the tests read committed offsets from the broke
 """
 
 import asyncio
+import multiprocessing
 import os
 import signal
 import sys
@@ -41,7 +42,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
 # The name under which another process can import it.
-from minikafka.tests.client.worker_handlers import misbehave, note
+from minikafka.tests.client.worker_handlers import NeedsDatabase, misbehave, note
 
 from ..waiting import DEADLINE_S, until
 
@@ -1015,3 +1016,34 @@ async def test_a_script_without_a_main_guard_gets_an_explanation(shared_broker, 
     assert errors.count(b"RuntimeError: a handler process imported the main script") >= 3
     assert b"CannotStartHandler: the handler process exited 3 times" in errors
     assert await committed(shared_broker, topic) == {}
+
+
+@pytest.mark.parametrize("max_jobs", [1, None], ids=["replaced", "killed"])
+async def test_records_wait_for_a_child_that_cannot_start_during_an_outage(
+    shared_broker, tmp_path, caplog, max_jobs
+):
+    topic, outage, notes = f"outage-{max_jobs}", tmp_path / "outage", tmp_path / "notes"
+    await create(shared_broker, topic)
+    concurrency = Processes(1, max_jobs_per_process=max_jobs)
+    consumer, others = consumer_of(shared_broker, topic), set(multiprocessing.active_children())
+    worker = Worker(consumer, NeedsDatabase(outage), concurrency=concurrency, max_attempts=1)
+
+    def failed_starts() -> int:
+        return sum(each.module == "handler_process" for each in caplog.records)
+
+    async with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        for value in b"1", b"2":
+            await producer.send(topic, value, key=bytes(notes))
+    async with worker:
+        await worker._dispatcher.runner.wait_until_ready()
+        outage.touch()
+        if max_jobs is None:
+            (child,) = set(multiprocessing.active_children()) - others
+            child.kill()
+            child.join()
+        # This run also shows that the worker can stop during the outage.
+        await within_deadline(worker.run(until=lambda _: failed_starts() >= 2))
+        outage.unlink()
+        await within_deadline(worker.run(until=lambda statistics: statistics.done == 2))
+    assert notes.read_text().split()[::2] == ["1", "2"]
+    assert worker.statistics.retried == worker.statistics.failed == 0

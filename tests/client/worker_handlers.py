@@ -145,3 +145,18 @@ class NeverArrives:
 
     def __call__(self, record: ConsumerRecord) -> None:
         """Not reached."""
+
+
+class NeedsDatabase:
+    """A handler that no child can load while the file `outage` exists."""
+
+    def __init__(self, outage: os.PathLike[str]) -> None:
+        self.outage = outage
+
+    def __setstate__(self, state) -> None:
+        if os.path.exists(state["outage"]):
+            raise ConnectionError("the database is restarting")
+
+    def __call__(self, record: ConsumerRecord) -> None:
+        """Note the record."""
+        note(record)
