@@ -3,6 +3,8 @@
 start              starts the node with the variables of Apache Kafka's image
 health             checks that it responds
 security           the variables that name files for TLS and SASL
+bitnami            the variables and the volume of Bitnami's image
+zookeeper          the defaults on which files with ZooKeeper rely
 kafka_commands     Kafka's command line tools, for health checks and set-up scripts
 console_consumer   the one of these tools that has an output format of its own
 """

@@ -3,7 +3,7 @@
     KAFKA_NODE_ID=1                  node.id=1       an underscore stands for a dot,
     KAFKA_A__B=1, KAFKA_A___B=1      a_b=1, a-b=1    two for an underscore, three for a dash
     CLUSTER_ID=4L6g3nShT-eMCtK--X86sw
-    KAFKA_CFG_NUM_PARTITIONS=3       Bitnami's name for KAFKA_NUM_PARTITIONS; see BITNAMI_REFUSED
+    KAFKA_CFG_NUM_PARTITIONS=3       Bitnami's name for KAFKA_NUM_PARTITIONS: see bitnami.py
     KAFKA_SSL_KEYSTORE_FILENAME=…    and the other variables that name files: see security.py
     SCHEMA_REGISTRY_LISTEN=0.0.0.0:8081   --registry with this address
 
@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import Final
 
 from ...broker.config import addresses
-from ...broker.config.broker import BrokerConfig
+from ...broker.config.broker import BrokerConfig, split_list
 from ...broker.config.options import ConfigError
 from ...broker.node import node, node_process
 from ...broker.node.kafka_directory import refuse_kafka_directory
@@ -34,7 +34,8 @@ from ...transport.properties import read_properties
 from ...transport.text_encoding import decode
 from ..failure import WRONG_USAGE
 from ..main import run
-from . import health
+from ..node.kafka_properties import QUORUM_PROPERTIES, needs_zookeeper, refuse_ignored_security
+from . import bitnami, health, zookeeper
 from .security import with_secrets
 
 PROPERTIES: Final = "opt/kafka/config/server.properties"
@@ -44,18 +45,9 @@ PREFIX: Final = "KAFKA_"
 REGISTRY_VARIABLE: Final = "SCHEMA_REGISTRY_LISTEN"
 NO_PROPERTIES: Final = re.compile(
     r"KAFKA_(VERSION|OPTS|(HEAP|LOG4J|JMX|GC_LOG|JVM_PERFORMANCE)_OPTS|(TOOLS_)?LOG4J_.*|JMX_.*)"
+    r"|KAFKA_ENABLE_KRAFT"
 )
-"""Variables of Kafka's image for the JVM and its logging."""
-BITNAMI_PREFIX: Final = re.compile(r"^KAFKA_(CFG_|KRAFT_(?=CLUSTER_ID$))")
-BITNAMI_REFUSED: Final = re.compile(
-    r"KAFKA_KRAFT_CLUSTER_ID|KAFKA_CFG_("
-    r".*(LISTENER|SECURITY|SSL|SASL|AUTHORIZER|SUPER_USERS|ACL).*"
-    r"|(NODE|BROKER|CLUSTER)_ID|PROCESS_ROLES|CONTROLLER_QUORUM_.*|ZOOKEEPER_.*|.*LOG_DIRS?)"
-)
-"""Bitnami's variables for security, the cluster's members and the place of the data.
-
-Bitnami's image combines them with users, certificates and a volume that this image does not have.
-"""
+"""Variables for the JVM and its logging, and Bitnami's switch between ZooKeeper and KRaft."""
 READY_LINES: Final = (
     "[BrokerServer id={0}] Transitioning from RECOVERY to RUNNING",
     "[KafkaRaftServer nodeId={0}] Kafka Server started",
@@ -76,7 +68,8 @@ class ContainerNode(node.Node):
 def read_variables(environment: Mapping[str, str]) -> dict[str, str]:
     """Return the properties that the variables of Kafka's image set; raises ConfigError."""
     properties: dict[str, str] = {}
-    for variable, value in _without_bitnami(environment).items():
+    environment = bitnami.with_kafkas_names(environment)
+    for variable, value in environment.items():
         if variable.startswith(PREFIX) and not NO_PROPERTIES.fullmatch(variable):
             name = variable.removeprefix(PREFIX).lower().replace("_", ".")
             properties[name.replace("...", "-").replace("..", "_")] = value
@@ -85,31 +78,15 @@ def read_variables(environment: Mapping[str, str]) -> dict[str, str]:
     return properties
 
 
-def _without_bitnami(environment: Mapping[str, str]) -> dict[str, str]:
-    """Give Bitnami's variables the names of Kafka's image, whose own variables take precedence."""
-    variables = dict(environment)
-    refused: list[str] = []
-    for variable, value in sorted(environment.items()):
-        name = BITNAMI_PREFIX.sub(PREFIX, variable)
-        if name == variable:
-            continue
-        del variables[variable]
-        name = name.replace("KAFKA_CLUSTER_ID", "CLUSTER_ID")
-        if value and BITNAMI_REFUSED.fullmatch(variable) and environment.get(name) != value:
-            refused.append(f"{variable} to {name}")
-        elif value:
-            variables.setdefault(name, value)
-    if refused:
-        raise ConfigError(
-            "Bitnami's variables for security, members and data directories are not supported: "
-            f"rename {', '.join(refused)}, and mount the volume at /var/lib/kafka/data"
-        )
-    return variables
-
-
 def with_listeners(properties: Mapping[str, str]) -> dict[str, str]:
     """Add the image's defaults for missing listeners, and Kafka's for an empty advertised host."""
     advertised = properties.get("advertised.listeners", "")
+    if not advertised and any(map(properties.get, QUORUM_PROPERTIES)):
+        # The other nodes need an address. As in Kafka, the default is that of the listener.
+        controllers = split_list(properties.get("controller.listener.names", ""))
+        listeners = split_list(properties.get("listeners", ""))
+        without_host = (each for each in listeners if "://:" in each)
+        advertised = ",".join(e for e in without_host if e.partition(":")[0] not in controllers)
     advertised = advertised.replace("://:", f"://{socket.gethostname()}:")
     if properties.get("listeners"):
         return {**properties, "advertised.listeners": advertised} if advertised else {**properties}
@@ -118,12 +95,40 @@ def with_listeners(properties: Mapping[str, str]) -> dict[str, str]:
     return {**properties, "listeners": on_all_interfaces, "advertised.listeners": advertised}
 
 
+def properties_of(root: Path, environment: Mapping[str, str]) -> dict[str, str]:
+    """Return the node's properties, from variables, files and defaults; raises ConfigError."""
+    given = _read_mounted(root / MOUNTED_PROPERTIES) | read_variables(environment)
+    properties = with_secrets(given, environment.get("KAFKA_OPTS", ""), root)
+    if needs_zookeeper(given):
+        properties = zookeeper.with_defaults(properties, environment)
+    # A file for Kafka's own image may have leftovers of another one, which must not stop its node.
+    is_for_other_image = needs_zookeeper(given) or bitnami.defines_node(environment)
+    if is_for_other_image:
+        refuse_ignored_security(properties)
+        for name in bitnami.PROPERTY_FILES:  # They may have settings for security too.
+            if os.path.exists(root / name):
+                raise ConfigError(f"/{name} is not read: mount it as /{MOUNTED_PROPERTIES} instead")
+    if not _has_data_dir(properties, environment) and bitnami.has_volume(root):
+        if (reason := bitnami.why_unusable(root)) is None:
+            properties["log.dirs"] = str(root / bitnami.DATA_DIR)
+        elif is_for_other_image:
+            raise ConfigError(f"volume /{bitnami.DATA_DIR}: {reason}")
+        else:
+            print(f"minikafka: volume /{bitnami.DATA_DIR} is not used: {reason}", file=sys.stderr)
+    return with_listeners(properties)
+
+
+def _has_data_dir(properties: Mapping[str, str], environment: Mapping[str, str]) -> bool:
+    """Return whether an option names a data directory, or the default one is already in use."""
+    names = "log.dirs", "log.dir", "data.dir"
+    is_named = any(map(properties.get, names)) or "MINIKAFKA_DATA_DIR" in environment
+    return is_named or os.path.exists(DEFAULT_DATA_PARENT)
+
+
 def start(root: Path, environment: Mapping[str, str]) -> int:
     """Write the properties, run the node until a signal stops it, and return the exit status."""
     try:
-        given = _read_mounted(root / MOUNTED_PROPERTIES) | read_variables(environment)
-        properties = with_listeners(with_secrets(given, environment.get("KAFKA_OPTS", ""), root))
-        file = _write_properties(root, properties)
+        file = _write_properties(root, properties_of(root, environment))
     except ConfigError as error:
         print(f"minikafka: {error}", file=sys.stderr)
         return WRONG_USAGE

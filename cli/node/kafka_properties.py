@@ -4,6 +4,7 @@
     controller.quorum.voters   voters or join
     broker.id                  node.id
     log.dirs                   data.dir
+    zookeeper.connect          ignored for a single broker, else an error
 
 All other names are those of our options. Kafka's properties that this program does not have are
 ignored with a warning. If data, security or the cluster's members depend on one, it is an error.
@@ -19,8 +20,18 @@ from ...broker.config.options import ConfigError, option_rules, unknown_option
 _LOCAL = re.compile(r"(localhost|127\.0\.0\.1)(:\d+)?(/.*)?")
 _DECIDES_ACCESS = re.compile(r".*(principal\.builder|server\.callback\.handler)\.class")
 _LISTENER_PROPERTIES: Final = ("listeners", "listener.security.protocol.map")
-_SAME_NAME = re.compile(r"\b(\w+):\1\b")
+SAME_NAME: Final = re.compile(r"\b(\w+):\1\b")
 """Kafka's example files map each protocol to itself, also those that no listener uses."""
+_FOR_SECURITY = re.compile(
+    r"\b(security|ssl|tls|sasl|acl|authorizer|principal|users?|passwords?)\b"
+)
+_TURNED_OFF: Final = ("", "false", "no", "none", "plaintext")
+QUORUM_PROPERTIES: Final = (
+    "controller.quorum.voters",
+    "controller.quorum.bootstrap.servers",
+    "voters",
+    "join",
+)
 
 
 class KafkaOptions(NamedTuple):
@@ -33,21 +44,74 @@ class KafkaOptions(NamedTuple):
 def to_options(properties: Mapping[str, str]) -> KafkaOptions:
     """Convert Kafka's properties to options of a node; raises ConfigError."""
     left = {name: value.strip() for name, value in properties.items()}
+    ignored: list[str] = []
+    if needs_zookeeper(left):
+        _require_single_broker(left)
+        refuse_ignored_security(left)
+        ignored.append("'zookeeper.connect': ZooKeeper is not used, and this node runs alone")
     options = dict(_convert(left))
-    known = option_rules(BrokerConfig).keys() | option_rules(CoarseTimes).keys()
-    unknown = sorted(name for name in left.keys() - known if not split_listener_option(name))
+    known, unknown = _known_names(), _unknown_names(left)
     options |= {name: value for name, value in left.items() if name not in unknown}
     listeners = " ".join(left.get(name, "") for name in _LISTENER_PROPERTIES).upper()
     for name in filter(_DECIDES_ACCESS.fullmatch, unknown):
-        if left[name] and re.search("SSL|SASL", _SAME_NAME.sub("", listeners)):
+        if left[name] and re.search("SSL|SASL", SAME_NAME.sub("", listeners)):
             raise ConfigError(unknown_option(name, known))
-    return KafkaOptions(options, [unknown_option(name, known) for name in unknown])
+    return KafkaOptions(options, ignored + [unknown_option(name, known) for name in unknown])
+
+
+def needs_zookeeper(properties: Mapping[str, str]) -> bool:
+    """Return whether Kafka would find its cluster through a ZooKeeper on another host."""
+    ensemble = split_list(properties.get("zookeeper.connect", ""))
+    roles = split_list(properties.get("process.roles", ""))
+    return not roles and not all(map(_LOCAL.fullmatch, ensemble))
+
+
+def refuse_ignored_security(properties: Mapping[str, str]) -> None:
+    """Raise ConfigError if a property asks for security, and a node has no such option."""
+    names = filter(_FOR_SECURITY.search, _unknown_names(properties))
+    if refused := [name for name in names if properties[name].lower() not in _TURNED_OFF]:
+        raise ConfigError(
+            f"these settings for security would have no effect: {', '.join(refused)}; remove them, "
+            "or replace them by the options in docs/configuration.md#tls-and-sasl"
+        )
+
+
+def _known_names() -> set[str]:
+    return option_rules(BrokerConfig).keys() | option_rules(CoarseTimes).keys()
+
+
+def _unknown_names(properties: Mapping[str, str]) -> list[str]:
+    names = properties.keys() - _known_names()
+    return sorted(name for name in names if not split_listener_option(name))
+
+
+def _require_single_broker(properties: Mapping[str, str]) -> None:
+    """Raise ConfigError if there may be other brokers: each would become a cluster of its own."""
+    if (
+        _node_id(properties) != "1"
+        or properties.get("offsets.topic.replication.factor") != "1"
+        or any(map(properties.get, QUORUM_PROPERTIES))
+    ):
+        raise ConfigError(
+            "ZooKeeper is not supported, and this broker may be one of several. If it is the only "
+            "one, remove 'zookeeper.connect', and have its address in 'advertised.listeners'. For "
+            "a cluster, also give each broker its own 'broker.id', "
+            "controller.quorum.voters=ID@HOST:9099,... with all brokers, "
+            "controller.listener.names=CONTROLLER, and 'listeners' with those for clients and "
+            "CONTROLLER://:9099"
+        )
+
+
+def _node_id(properties: Mapping[str, str]) -> str:
+    broker_id = properties.get("broker.id", "")
+    is_unset = broker_id in ("", "-1")  # With -1, Kafka lets ZooKeeper choose an id.
+    return properties.get("node.id", "1" if is_unset else broker_id)
 
 
 def _convert(left: dict[str, str]) -> Iterator[tuple[str, str]]:
     """Remove the properties with another name or meaning in Kafka, and yield our options."""
-    broker_id = left.pop("broker.id", "")
-    node_id = left.setdefault("node.id", broker_id or "1")
+    node_id = left["node.id"] = _node_id(left)
+    left.pop("broker.id", "")
     data_dir = left.pop("log.dir", "")
     data_dirs = split_list(left.pop("log.dirs", "") or data_dir)
     if len(data_dirs) > 1:
@@ -62,16 +126,11 @@ def _convert_quorum(left: dict[str, str], node_id: str) -> Iterator[tuple[str, s
     roles = split_list(left.pop("process.roles", ""))
     voters = left.pop("controller.quorum.voters", "")
     servers = left.pop("controller.quorum.bootstrap.servers", "")
-    ensemble = left.pop("zookeeper.connect", "")
+    left.pop("zookeeper.connect", "")
     if roles and "broker" not in roles:
         raise ConfigError(
             "minikafka does not support controllers that are not brokers: set 'process.roles' to "
             "broker,controller"
-        )
-    if not roles and not all(map(_LOCAL.fullmatch, split_list(ensemble))):
-        raise ConfigError(
-            "ZooKeeper is not supported: replace 'zookeeper.connect' by 'process.roles' and "
-            "'controller.quorum.voters'"
         )
     if roles and "controller" not in roles:
         addresses = [each.rpartition("@")[2] for each in split_list(voters)]

@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.config.broker import BrokerConfig
-from minikafka.broker.config.options import ConfigError
 from minikafka.broker.node import node, node_process
 from minikafka.cli.container import health
 from minikafka.cli.container.start import (
@@ -79,26 +78,6 @@ def test_bitnamis_variables_set_ordinary_options() -> None:
     }
     expected = {"num.partitions": "3", "log.retention.hours": "1", "node.id": "4"}
     assert read_variables(environment) == expected
-
-
-@pytest.mark.parametrize(
-    "variable",
-    [
-        "KAFKA_CFG_LISTENERS",
-        "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP",
-        "KAFKA_CFG_SASL_ENABLED_MECHANISMS",
-        "KAFKA_CFG_AUTHORIZER_CLASS_NAME",
-        "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS",
-        "KAFKA_CFG_PROCESS_ROLES",
-        "KAFKA_CFG_NODE_ID",
-        "KAFKA_CFG_ZOOKEEPER_CONNECT",
-        "KAFKA_CFG_LOG_DIRS",
-        "KAFKA_KRAFT_CLUSTER_ID",
-    ],
-)
-def test_bitnamis_variables_for_security_members_and_data_are_refused(variable: str) -> None:
-    with pytest.raises(ConfigError, match=variable):
-        read_variables({variable: "1", "KAFKA_NODE_ID": "2"})
 
 
 def test_no_data_directory_is_created_in_a_volume_of_kafka(tmp_path: Path, monkeypatch) -> None:
