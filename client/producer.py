@@ -27,7 +27,7 @@ import contextlib
 import logging
 import time
 from asyncio.tasks import sleep
-from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable
 from datetime import datetime
 from functools import partial
 from random import Random
@@ -36,7 +36,6 @@ from typing import Any, Final, Literal, Self, Unpack
 
 from ..protocol.compression import CompressionType
 from ..protocol.errors import ErrorCode, KafkaError
-from ..protocol.records import RecordHeader
 from ..transport.connection import MAX_QUOTA_DELAY_MS
 from .administration.side_topics import SideTopics
 from .client import Client
@@ -59,6 +58,7 @@ from .produce.accumulator import (
     AccumulatorSettings,
     record_bytes,
 )
+from .produce.buffers import Headers, as_bytes, header_pairs, value_as_bytes
 from .produce.delivery import Delivery
 from .produce.partitioner import (
     FunctionPartitioner,
@@ -72,7 +72,6 @@ from .record import ConsumerRecord, RecordMetadata
 
 log = logging.getLogger(__name__)
 
-Headers = Mapping[str, bytes | None] | Sequence[RecordHeader]
 CompressionName = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 Acks = Literal["all", -1, 0, 1]
 Serializer = Callable[[Any], bytes | None]
@@ -309,6 +308,10 @@ class Producer(Client["_Running"]):
         raises KafkaTimeout. Raises MessageTooLarge, and ValueError for an unknown partition. If
         this call is cancelled, the record may be written anyway.
 
+        Keys, values and the values of headers are None, bytes, or any other buffer, such as a NumPy
+        array. Only its bytes are stored, without type or shape. Text and single numbers raise
+        TypeError, including those of NumPy: encode them, or use a serializer.
+
         An empty key counts: all records with `b""` go to the same partition. Records without a key
         go to one partition for about `batch_size_bytes`, and then to another one. `headers` are a
         dictionary or pairs.
@@ -329,6 +332,8 @@ class Producer(Client["_Running"]):
             running = self._require_accepting()
         if self._serializes:
             key, value = self._serialize(key, value)
+        if type(value) is not bytes or (key is not None and type(key) is not bytes):
+            key, value = _as_bytes(topic, key, value)
         if timestamp_ms is None:
             timestamp_ms = int(self._wall_clock() * 1000)
         else:
@@ -414,7 +419,7 @@ class Producer(Client["_Running"]):
         known = await running.side_topics.wait_for(topic, self._max_block_ms)
         if partition is not None and not _has_partition(known, partition):
             await running.network.topic_with(topic, partition, self._max_block_ms)
-        key, value = self._serialize(key, value)
+        key, value = _as_bytes(topic, *self._serialize(key, value))
         waits_in = await running.delay_topics.prepare(topic, self._max_block_ms)
         try:
             if partition is None:
@@ -676,9 +681,12 @@ def _compression(name: CompressionName | None) -> int:
         raise ValueError(f"compression_type must be one of {names}, not {name!r}") from None
 
 
-def header_pairs(headers: Headers) -> Sequence[RecordHeader]:
-    """Return headers as (name, value) pairs."""
-    return tuple(headers.items()) if isinstance(headers, Mapping) else tuple(headers)
+def _as_bytes(topic: str, key: Any, value: Any) -> tuple[bytes | None, bytes | None]:
+    """Convert a key and a value that may be any buffers; raises TypeError."""
+    try:
+        return as_bytes(key), value_as_bytes(value)
+    except (TypeError, ValueError) as error:
+        raise _wrong_type(topic, key, value, error) from error
 
 
 def _check_topic(topic: Any) -> None:

@@ -17,9 +17,10 @@ from typing import Any, Final
 
 from ...protocol.records import RecordHeader
 from ..produce.accumulator import BATCH_FULL, record_bytes
+from ..produce.buffers import header_pairs
 from ..produce.delivery import Delivery
 from ..produce.partitioner import FunctionPartitioner
-from ..producer import MAX_TIMESTAMP_MS, NO_TIMESTAMP, Producer, header_pairs
+from ..producer import MAX_TIMESTAMP_MS, NO_TIMESTAMP, Producer
 
 MAX_POSTED: Final = 256
 """With so many posted records, `send` waits: a busy caller would keep the GIL from the loop."""
@@ -99,19 +100,15 @@ class PostingProducer(Producer):
 
 
 def _copy_of(headers: Any) -> Sequence[RecordHeader] | None:
-    """Return the headers as immutable pairs; None unless they can certainly be encoded."""
+    """Return a copy of the headers; None unless they can certainly be encoded."""
     if type(headers) not in (dict, list, tuple):  # An iterator can be read only once.
         return () if headers is None else None
-    pairs = header_pairs(headers)
-    return pairs if all(map(_is_header, pairs)) else None
-
-
-def _is_header(pair: Any) -> bool:
-    match pair:
-        case tuple((str() as name, bytes() | None)):
-            return name.isascii()  # Not every other string can be encoded.
-        case _:
-            return False
+    try:
+        pairs = header_pairs(headers)
+    except (TypeError, ValueError):
+        return None
+    # Not every string outside ASCII can be encoded.
+    return pairs if all(type(name) is str and name.isascii() for name, _ in pairs) else None
 
 
 def _is_within(number: object, first: int, last: int) -> bool:

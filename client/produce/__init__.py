@@ -1,5 +1,6 @@
 """The parts of a producer, in the order in which a record passes through them.
 
+buffers       converts keys, values and headers to bytes
 partitioner   chooses the partition of a record that names none
 accumulator   collects records in batches
 sender        sends batches to partition leaders, and retries them

@@ -79,10 +79,11 @@ def values_of(broker: ScriptedBroker) -> list[bytes]:
 
 
 def test_send_returns_without_the_loop_and_keeps_the_record_as_it_was(leader):
-    now_s, headers = [1.0], {"a": b"1", "b": None}
+    now_s, headers = [1.0], {"a": bytearray(b"1"), "b": None}
     with producer_of(leader, wall_clock=lambda: now_s[0]) as producer, paused_loop():
         first = producer.send("t", b"v", b"k", headers)
         second = producer.send("t", None, None, [("c", b"2")], partition=0, timestamp_ms=7)
+        headers["a"].clear()
         headers.clear()
         now_s[0] = 2.0
         assert not first.cancel()
@@ -144,8 +145,6 @@ def test_each_thread_keeps_its_order(leader):
     [
         ({}, {"value": bytearray(b"v")}),
         ({}, {"key": bytearray(b"k")}),
-        ({}, {"headers": {"a": bytearray(b"1")}}),
-        ({}, {"headers": [["a", b"1"]]}),
         ({}, {"headers": iter([("a", b"1")])}),
         ({}, {"value": bytes(posting.MAX_POSTED_RECORD_BYTES)}),
         ({"value_serializer": bytes}, {"value": b"v"}),
