@@ -69,6 +69,8 @@ class BackgroundLoop:
         self.loop = GreenLoop() if self.is_green else new_loop()
         self.callbacks = CallbackThread()
         self.logs = CallbackThread()
+        self.kept_futures: set[object] = set()
+        """The futures with pending callbacks, which must run even if the program drops them."""
         self.locked_futures: set[object] = set()
         """The futures that cannot get their result, because another thread keeps their lock."""
         self._process_id = os.getpid()

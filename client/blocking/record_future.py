@@ -1,14 +1,23 @@
-"""The future that a blocking `send` returns."""
+"""The future that a blocking `send` returns.
 
+    BatchDelivery ──on_done──> _BatchFutures ──weak references──> RecordFuture
+
+A future takes far more memory than a small record, and most programs drop it at once. So the
+producer does not keep a future alive, unless it has a callback. The batch logs its own error.
+"""
+
+import contextvars
 import functools
 import threading
+import weakref
 from collections.abc import (
     Callable,
 )
 from concurrent.futures import Future
 from typing import Final, Self
 
-from ..produce.delivery import Delivery
+from ..produce.accumulator import BatchDelivery
+from ..produce.delivery import Delivery, place_of
 from ..record import RecordMetadata
 from .background_loop import BackgroundLoop
 
@@ -25,23 +34,32 @@ class RecordFuture(Future[RecordMetadata]):
     ) -> None:
         super().__init__()
         self._background = background
-        self._log_error = log_error
+        self.log_error = log_error
+        self.context = contextvars.copy_context()
+        """The context variables of the sender, for callbacks and logging."""
         self.set_running_or_notify_cancel()
 
     def follow(self, delivery: Delivery) -> Self:
         """In the loop: arrange to get the result of this delivery."""
-        delivery.add_done_callback(self._copy_result)
+        batch, index = place_of(delivery)
+        if not isinstance(futures := batch.on_done, _BatchFutures):
+            futures = batch.on_done = _BatchFutures()
+            if batch.is_done:
+                futures(batch)
+        futures.add(batch.first_index + index, self)
         return self
 
     def add_done_callback(self, fn: Callable[[Future[RecordMetadata]], object]) -> None:
         """Call `fn` in the thread for callbacks, or at once if the record has its result."""
 
         def call(_: object) -> None:
+            self._background.kept_futures.discard(self)
             if self._background.is_current_thread:
                 self._background.callbacks.add(functools.partial(fn, self))
             else:
                 fn(self)
 
+        self._background.kept_futures.add(self)
         super().add_done_callback(call)
 
     def result(self, timeout: float | None = None) -> RecordMetadata:
@@ -56,7 +74,7 @@ class RecordFuture(Future[RecordMetadata]):
             self._background.check_caller()
         return super().exception(timeout)
 
-    def _copy_result(self, delivery: Delivery) -> None:
+    def complete(self, batch: BatchDelivery, index: int) -> None:
         """Complete the future, or try again later if the program keeps a lock that this needs.
 
         A signal handler can run while a lock is held, and after Ctrl-C it may stay held. The loop
@@ -66,11 +84,14 @@ class RecordFuture(Future[RecordMetadata]):
         locked = self._background.locked_futures
         if not self._lock(0 if locked else FUTURE_WAIT_S):
             locked.add(self)
-            self._background.loop.call_later(FUTURE_RETRY_S, self._copy_result, delivery)
+            self._background.loop.call_later(FUTURE_RETRY_S, self.complete, batch, index)
             return
         try:
             locked.discard(self)
-            self._complete(delivery)
+            if batch.error is None:
+                self.set_result(batch.metadata(index))
+            else:
+                self.set_exception(batch.error)
         finally:
             self._condition.release()
 
@@ -86,11 +107,33 @@ class RecordFuture(Future[RecordMetadata]):
             condition.release()
         return True
 
-    def _complete(self, delivery: Delivery) -> None:
-        error = delivery.exception()
-        if error is None:
-            self.set_result(delivery.result())
-            return
-        if self._log_error is not None:
-            self._log_error(error)
-        self.set_exception(error)
+
+class _BatchFutures:
+    """The futures of one batch that are still in use; after a split, those of all its parts."""
+
+    __slots__ = ("_futures", "_log_error")
+
+    def __init__(self) -> None:
+        self._futures: dict[int, weakref.ref[RecordFuture]] = {}
+        self._log_error: Callable[[BaseException], None] | None = None
+
+    def add(self, index: int, future: RecordFuture) -> None:
+        # A WeakValueDictionary would run Python code when a future is freed, and lose a Ctrl-C that
+        # comes then. The dead reference becomes the default of `pop`.
+        self._futures[index] = weakref.ref(future, functools.partial(self._futures.pop, index))
+        if self._log_error is None and future.log_error is not None:
+            self._log_error = functools.partial(future.context.run, future.log_error)
+
+    def __call__(self, batch: BatchDelivery) -> None:
+        """Complete the futures of a finished batch, after the sender's current step."""
+        batch.loop.call_soon(self._complete, batch)
+
+    def _complete(self, batch: BatchDelivery) -> None:
+        batch.on_done = None  # `send_many` may yet add futures, which then need another call.
+        batch.is_reported = True
+        if batch.error is not None and self._log_error is not None:
+            self._log_error(batch.error)
+        for index in range(len(batch.timestamps)):
+            reference = self._futures.pop(batch.first_index + index, None)
+            if reference is not None and (future := reference()) is not None:
+                future.context.run(future.complete, batch, index)

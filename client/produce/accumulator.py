@@ -625,9 +625,11 @@ class BatchDelivery:
         "base_offset",
         "cancelled",
         "error",
+        "first_index",
         "is_done",
         "is_reported",
         "loop",
+        "on_done",
         "part_ends",
         "partition",
         "parts",
@@ -647,11 +649,15 @@ class BatchDelivery:
         """The timestamp of each record."""
         self.is_done = False
         self.is_reported = False
-        """Whether the program gets the error in another way, from its transaction."""
+        """Whether the program gets the error in another way, such as from its transaction."""
         self.parts: tuple[BatchDelivery, ...] = ()
         """The deliveries that replace this one after its batch was split."""
         self.part_ends: tuple[int, ...] = ()
         """For each part the index, in this batch, of the first record after it."""
+        self.first_index = 0
+        """For a part, the index that its first record had before any split."""
+        self.on_done: Callable[[BatchDelivery], object] | None = None
+        """Called with this delivery when it has its outcome, or with each of its parts."""
         self.base_offset = NO_OFFSET
         self.append_time_ms = -1
         """The broker's timestamp for all records, if the topic uses LogAppendTime; otherwise -1."""
@@ -700,7 +706,8 @@ class BatchDelivery:
         self.part_ends = tuple(accumulate(counts))
         begin = 0
         for part, end in zip(self.parts, self.part_ends, strict=True):
-            part.loop = self.loop
+            part.loop, part.on_done = self.loop, self.on_done
+            part.first_index = self.first_index + begin
             part.timestamps = self.timestamps[begin:end]
             part.cancelled = frozenset(
                 each - begin for each in self.cancelled if begin <= each < end
@@ -741,6 +748,8 @@ class BatchDelivery:
 
     def _finish(self) -> None:
         self.is_done = True
+        if self.on_done is not None:
+            self.on_done(self)
         for index in list(self.waiting):
             self._notify(index)
 

@@ -1,0 +1,77 @@
+"""A future takes no memory once it is dropped, and gets its result if it is still in use."""
+
+import gc
+import tracemalloc
+import weakref
+
+import pytest
+
+from minikafka import KafkaTimeout, NewTopic
+from minikafka.protocol.errors import MessageTooLarge
+from minikafka.sync import AdminClient, Producer
+
+
+@pytest.fixture
+def producer(shared_broker):
+    """A producer that sends nothing before a flush."""
+    options = {"linger_ms": 80_000, "batch_size_bytes": 1 << 20}
+    with Producer(bootstrap_servers=shared_broker.bootstrap_servers, **options) as producer:
+        producer.partitions_for("futures")
+        yield producer
+
+
+def test_waiting_records_take_little_more_memory_than_their_bytes(producer):
+    tracemalloc.start()
+    try:
+        for _ in range(5000):
+            producer.send("futures", bytes(100))
+        producer.partitions_for("futures")  # The loop has appended all records after this.
+        used_bytes, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert used_bytes < 4 * 5000 * 100
+
+
+def test_a_dropped_future_is_kept_until_its_callback_has_run(producer):
+    topics = []
+    future = producer.send("futures", b"v")
+    future.add_done_callback(lambda done: topics.append(done.result().topic))
+    future = weakref.ref(future)
+    producer.partitions_for("futures")
+    gc.collect()
+    producer.flush()
+    assert topics == ["futures"]
+    assert future() not in producer.background.kept_futures
+
+
+def test_the_error_of_dropped_futures_is_logged_once(producer, caplog):
+    gc.collect()
+    caplog.clear()
+    for _ in range(3):
+        producer.send("futures", b"v")
+    with pytest.raises(KafkaTimeout):
+        producer.close(timeout=0)
+    gc.collect()
+    assert [each.levelname for each in caplog.records] == ["WARNING"]
+
+
+def test_futures_follow_their_records_through_repeated_splits(shared_broker, producer):
+    with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
+        admin.create_topics([NewTopic("futures-split", 1, 1, {"max.message.bytes": "500"})])
+    offsets = []
+    for _ in range(20):
+        producer.send("futures-split", bytes(100))
+        future = producer.send("futures-split", bytes(100))
+        future.add_done_callback(lambda done: offsets.append(done.result().offset))
+    too_large = producer.send("futures-split", bytes(1000))
+    producer.flush()
+    assert offsets == list(range(1, 40, 2))
+    assert isinstance(too_large.exception(0), MessageTooLarge)
+
+
+def test_send_many_completes_the_futures_of_batches_that_finish_before_it_returns(shared_broker):
+    options = {"buffer_memory_bytes": 1000, "linger_ms": 80_000}
+    with Producer(bootstrap_servers=shared_broker.bootstrap_servers, **options) as producer:
+        futures = [producer.send("futures-many", b"v", partition=0)]
+        futures += producer.send_many("futures-many", [bytes(100)] * 30, partition=0)
+    assert [each.result(0).offset for each in futures] == list(range(31))
