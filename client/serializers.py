@@ -100,8 +100,8 @@ def pure(function: Callable[P, Result]) -> Callable[P, Result]:
     must be thread-safe, and must not reuse an object that it has returned. `pure` does not check
     this. It also works as a decorator, and raises TypeError if `function` is not callable.
 
-    The blocking clients are several times faster with such functions. A producer calls them in the
-    thread that sends. A consumer calls them before the program asks for the record, and may call
+    The blocking clients are several times faster with such functions. `send` calls them in the
+    caller's thread. A consumer calls them before the program asks for the record, and may call
     them again for the same record.
 
     The functions of `minikafka.serializers`, `str.encode`, `bytes.decode` and `json.loads` are

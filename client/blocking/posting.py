@@ -4,8 +4,9 @@
     background loop:   └─────> append to the accumulator, as with any other record
 
 A record is *posted* if the asyncio `send` would neither wait nor raise for it, and would call no
-serializer or partitioner of the program. For any other record, the blocking `send` runs that method
-in the loop and waits for it. So each error is still raised by the call that caused it.
+function of the program. For any other record, the blocking `send` runs that method in the loop and
+waits for it. So each error is still raised by the call that caused it. Pure serializers have run in
+the caller's thread before, so their records can be posted too.
 
 The loop runs posted records and other calls in the order of their arrival. So a later `send`,
 `flush` or `close` finds the record in the buffer, and so does the end of the process. If another
@@ -13,7 +14,7 @@ thread fills the buffer at the same moment, the posted records are appended beyo
 """
 
 from collections.abc import Callable, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from ...protocol.records import RecordHeader
 from ..produce.accumulator import BATCH_FULL, record_bytes
@@ -21,6 +22,7 @@ from ..produce.buffers import header_pairs
 from ..produce.delivery import Delivery
 from ..produce.partitioner import FunctionPartitioner
 from ..producer import MAX_TIMESTAMP_MS, NO_TIMESTAMP, Producer
+from ..serializers import is_pure
 
 MAX_POSTED: Final = 256
 """With so many posted records, `send` waits: a busy caller would keep the GIL from the loop."""
@@ -33,6 +35,13 @@ _IMMUTABLE: Final = (bytes, type(None))
 OnAppended = Callable[[Delivery], object]
 
 
+class _Serialized(NamedTuple):
+    """Takes the place of a value, so that `send` does not serialize the record again."""
+
+    key: Any
+    value: Any
+
+
 class PostingProducer(Producer):
     """The producer behind a blocking one."""
 
@@ -41,9 +50,24 @@ class PostingProducer(Producer):
         super().__init__(*args, **options)
         self._posted: set[OnAppended] = set()
         """The callbacks of the posted records that the loop has not appended yet."""
-        has_functions = self._serializes or isinstance(self._partitioner, FunctionPartitioner)
+        are_pure = is_pure(self._key_serializer) and is_pure(self._value_serializer)
+        self._serializes_in_caller = self._serializes and are_pure
+        has_functions = not are_pure or isinstance(self._partitioner, FunctionPartitioner)
         # Another thread could commit the transaction while a posted record is on its way.
         self._can_post = not has_functions and self._transactional_id is None
+
+    def prepare(self, key: Any, value: Any) -> tuple[Any, Any]:
+        """Return the key and value for `post` or `send_prepared`; runs pure serializers."""
+        return super()._serialize(key, value) if self._serializes_in_caller else (key, value)
+
+    async def send_prepared(self, topic: str, value: Any, key: Any, *rest: Any) -> Delivery:
+        """Like `send`, for a key and a value from `prepare`."""
+        if self._serializes_in_caller:
+            value = _Serialized(key, value)
+        return await self.send(topic, value, key, *rest)
+
+    def _serialize(self, key: Any, value: Any) -> tuple[bytes | None, bytes | None]:
+        return value if type(value) is _Serialized else super()._serialize(key, value)
 
     def post(
         self,
@@ -55,7 +79,7 @@ class PostingProducer(Producer):
         timestamp_ms: int | None,
         on_appended: OnAppended,
     ) -> bool:
-        """Pass a record to the loop from any thread; return False if it needs `send` instead.
+        """Pass a prepared record to the loop from any thread; False if it needs `send_prepared`.
 
         The loop calls `on_appended` with the record's delivery, in the caller's context.
         """

@@ -100,11 +100,12 @@ class Producer:
         """
 
         async def send() -> None:
-            future.follow(await self.asyncio_client.send(*record))
+            future.follow(await self.asyncio_client.send_prepared(*record))
 
+        self.background.check_caller()
+        key, value = self.asyncio_client.prepare(key, value)
         record = (topic, value, key, headers, partition, timestamp_ms)
         future = RecordFuture(self.background, self._prepare_send())
-        self.background.check_caller()
         if self.background.is_green or not self.asyncio_client.post(*record, future.follow):
             self.background.run(send())
         return future
@@ -112,7 +113,7 @@ class Producer:
     def send_many(
         self, topic: str, values: Iterable[Any], key: Any = None, partition: int | None = None
     ) -> list[Future[RecordMetadata]]:
-        """Send values in order and return their futures; much faster than single sends."""
+        """Send values in order and return their futures; faster than single sends."""
 
         async def send() -> list[Future[RecordMetadata]]:
             deliveries = await self.asyncio_client.send_many(topic, listed, key, partition)

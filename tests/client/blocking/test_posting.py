@@ -20,6 +20,7 @@ from minikafka.client.errors import ClientNotRunning, KafkaTimeout
 from minikafka.client.produce.partitioner import murmur2
 from minikafka.protocol.errors import ErrorCode, MessageTooLarge
 from minikafka.protocol.records import iterate
+from minikafka.serializers import json_serializer, pure
 from minikafka.sync import Producer
 
 from ...certificates import authority_pem, server_context
@@ -92,6 +93,35 @@ def test_send_returns_without_the_loop_and_keeps_the_record_as_it_was(leader):
         (b"k", b"v", [("a", b"1"), ("b", None)]),
         (None, None, [("c", b"2")]),
     ]
+
+
+def test_send_with_pure_serializers_needs_no_loop_and_raises_their_errors(leader):
+    options, value = {"key_serializer": str.encode, "value_serializer": json_serializer}, [1]
+    with producer_of(leader, **options) as producer, paused_loop():
+        producer.send("t", value, "k")
+        value.clear()
+        with pytest.raises(TypeError):
+            producer.send("t", object())
+        producer.send("t")
+    assert [(each.key, each.value) for each in records_of(leader)] == [(b"k", b"[1]"), (None, None)]
+
+
+@pytest.mark.parametrize("is_marked", [False, True])
+def test_a_value_is_serialized_once_and_outside_the_loop_only_if_that_is_pure(leader, is_marked):
+    in_loop, large = [], posting.MAX_POSTED_RECORD_BYTES
+
+    def zeros(count: int) -> bytes:
+        in_loop.append(background_loop().is_current_thread)
+        return bytes(count)
+
+    serializer = pure(zeros) if is_marked else zeros
+    with producer_of(leader, key_serializer=str.encode, value_serializer=serializer) as producer:
+        producer.send("t", 1, "k")
+        producer.send("t", large, "k")
+        producer.send_many("t", [2], "k")
+        producer.send_later("t", 3, "k", delay_s=0)
+    assert list(map(len, values_of(leader))) == [1, large, 2, 3]
+    assert in_loop == [not is_marked, not is_marked, True, True]
 
 
 def test_the_clock_is_read_once_for_each_record(leader):
