@@ -60,6 +60,7 @@ from .produce.accumulator import (
 )
 from .produce.buffers import Headers, as_bytes, header_pairs, value_as_bytes
 from .produce.delivery import Delivery
+from .produce.linger import DEFAULT_LINGER_MS
 from .produce.partitioner import (
     FunctionPartitioner,
     PartitionerName,
@@ -100,7 +101,7 @@ class Producer(Client["_Running"]):
         enable_idempotence: bool | None = None,
         enable_gapless_guarantee: bool = False,
         compression_type: CompressionName | None = None,
-        linger_ms: int = 5,
+        linger_ms: int = DEFAULT_LINGER_MS,
         batch_size_bytes: int = BATCH_SIZE_BYTES,
         buffer_memory_bytes: int = BUFFER_MEMORY_BYTES,
         max_request_bytes: int = MAX_REQUEST_BYTES,
@@ -129,7 +130,9 @@ class Producer(Client["_Running"]):
                 partition is written without it. No effect with a `transactional_id`, because the
                 whole transaction fails.
             compression_type: "gzip", "snappy", "lz4" or "zstd".
-            linger_ms: The wait for further records before a batch is sent.
+            linger_ms: The wait for further records before a batch is sent. If you do not set it, a
+                batch is sent at once when a single caller waits for its result, unless `acks` is 0,
+                a request is in flight, or callers have overlapped in the last second.
             batch_size_bytes: The maximum size of a batch.
             buffer_memory_bytes: The memory for records that are not delivered yet.
             max_request_bytes: The maximum size of a record and of a request. Requests with several
@@ -179,6 +182,8 @@ class Producer(Client["_Running"]):
             max_record_bytes=max_request_bytes,
             buffer_memory_bytes=buffer_memory_bytes,
             linger_ms=linger_ms,
+            # With acks=0, a wait ends as soon as the batch is sent, so callers would never overlap.
+            may_skip_linger=linger_ms is DEFAULT_LINGER_MS and self._acks != 0,
             delivery_timeout_ms=delivery_timeout_ms,
             compression=_compression(compression_type),
             is_idempotent=is_idempotent,

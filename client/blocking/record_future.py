@@ -13,7 +13,7 @@ import weakref
 from collections.abc import (
     Callable,
 )
-from concurrent.futures import Future
+from concurrent.futures import Future, InvalidStateError
 from typing import Final, Self
 
 from ..produce.accumulator import BatchDelivery
@@ -34,19 +34,23 @@ class RecordFuture(Future[RecordMetadata]):
     ) -> None:
         super().__init__()
         self._background = background
-        self.log_error = log_error
-        self.context = contextvars.copy_context()
+        self._batch: BatchDelivery | None = None
+        self._log_error = log_error
+        self._context = contextvars.copy_context()
         """The context variables of the sender, for callbacks and logging."""
         self.set_running_or_notify_cancel()
 
     def follow(self, delivery: Delivery) -> Self:
         """In the loop: arrange to get the result of this delivery."""
         batch, index = place_of(delivery)
+        self._batch = batch
         if not isinstance(futures := batch.on_done, _BatchFutures):
             futures = batch.on_done = _BatchFutures()
             if batch.is_done:
                 futures(batch)
         futures.add(batch.first_index + index, self)
+        if futures.log_error is None and self._log_error is not None:
+            futures.log_error = functools.partial(self._context.run, self._log_error)
         return self
 
     def add_done_callback(self, fn: Callable[[Future[RecordMetadata]], object]) -> None:
@@ -64,17 +68,26 @@ class RecordFuture(Future[RecordMetadata]):
 
     def result(self, timeout: float | None = None) -> RecordMetadata:
         """Wait for the record's position; raises its error."""
-        if not self.done():
-            self._background.check_caller()
+        self._begin_wait(timeout)
         return super().result(timeout)
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
         """Wait for the record's error, or None."""
-        if not self.done():
-            self._background.check_caller()
+        self._begin_wait(timeout)
         return super().exception(timeout)
 
-    def complete(self, batch: BatchDelivery, index: int) -> None:
+    def _begin_wait(self, timeout: float | None) -> None:
+        if not self.done():
+            self._background.check_caller()
+            if timeout != 0:
+                self._background.loop.call_soon_threadsafe(self._note_wait)
+
+    def _note_wait(self) -> None:
+        """In the loop, which has appended a posted record by now."""
+        if self._batch is not None:
+            self._batch.note_wait()
+
+    def copy_result(self, batch: BatchDelivery, index: int) -> None:
         """Complete the future, or try again later if the program keeps a lock that this needs.
 
         A signal handler can run while a lock is held, and after Ctrl-C it may stay held. The loop
@@ -84,14 +97,17 @@ class RecordFuture(Future[RecordMetadata]):
         locked = self._background.locked_futures
         if not self._lock(0 if locked else FUTURE_WAIT_S):
             locked.add(self)
-            self._background.loop.call_later(FUTURE_RETRY_S, self.complete, batch, index)
+            self._background.loop.call_later(FUTURE_RETRY_S, self.copy_result, batch, index)
             return
         try:
             locked.discard(self)
+            self._batch = None
             if batch.error is None:
-                self.set_result(batch.metadata(index))
+                self._context.run(self.set_result, batch.metadata(index))
             else:
-                self.set_exception(batch.error)
+                self._context.run(self.set_exception, batch.error)
+        except InvalidStateError:
+            pass  # The program has completed it; the rest of the batch still needs its results.
         finally:
             self._condition.release()
 
@@ -111,18 +127,16 @@ class RecordFuture(Future[RecordMetadata]):
 class _BatchFutures:
     """The futures of one batch that are still in use; after a split, those of all its parts."""
 
-    __slots__ = ("_futures", "_log_error")
+    __slots__ = ("_futures", "log_error")
 
     def __init__(self) -> None:
         self._futures: dict[int, weakref.ref[RecordFuture]] = {}
-        self._log_error: Callable[[BaseException], None] | None = None
+        self.log_error: Callable[[BaseException], None] | None = None
 
     def add(self, index: int, future: RecordFuture) -> None:
         # A WeakValueDictionary would run Python code when a future is freed, and lose a Ctrl-C that
         # comes then. The dead reference becomes the default of `pop`.
         self._futures[index] = weakref.ref(future, functools.partial(self._futures.pop, index))
-        if self._log_error is None and future.log_error is not None:
-            self._log_error = functools.partial(future.context.run, future.log_error)
 
     def __call__(self, batch: BatchDelivery) -> None:
         """Complete the futures of a finished batch, after the sender's current step."""
@@ -131,9 +145,9 @@ class _BatchFutures:
     def _complete(self, batch: BatchDelivery) -> None:
         batch.on_done = None  # `send_many` may yet add futures, which then need another call.
         batch.is_reported = True
-        if batch.error is not None and self._log_error is not None:
-            self._log_error(batch.error)
+        if batch.error is not None and self.log_error is not None:
+            self.log_error(batch.error)
         for index in range(len(batch.timestamps)):
             reference = self._futures.pop(batch.first_index + index, None)
             if reference is not None and (future := reference()) is not None:
-                future.context.run(future.complete, batch, index)
+                future.copy_result(batch, index)

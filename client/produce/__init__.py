@@ -3,6 +3,7 @@
 buffers       converts keys, values and headers to bytes
 partitioner   chooses the partition of a record that names none
 accumulator   collects records in batches
+linger        decides when a batch is sent early, because a lone caller waits for it
 sender        sends batches to partition leaders, and retries them
 transactional_sender   the same in transactions, which it also begins and ends
 transaction   the rules for these

@@ -105,6 +105,8 @@ class AccumulatorSettings:
     renews_id: bool = False
     """Whether to get a new producer id after an outage; see `Sender._check_producer_id`."""
     is_gapless: bool = False
+    may_skip_linger: bool = False
+    """Whether the batches of a lone caller are sent at once; see `linger.py`."""
 
 
 class BatchState(Enum):
@@ -255,6 +257,8 @@ class Accumulator:
         """
         self.settings = settings
         self._loop = loop
+        self.on_wait: Callable[[BatchDelivery], object] | None = None
+        """Passed on to the deliveries."""
         self.buffered_bytes = 0
         self._queues: dict[tuple[str, int], _Queue] = {}
         self._producer_id = -1
@@ -551,7 +555,7 @@ class Accumulator:
             deadline_ms,
             is_transactional=settings.is_transactional,
         )
-        batch.delivery.loop = self._loop
+        batch.delivery.loop, batch.delivery.on_wait = self._loop, self.on_wait
         queue.batches.append(batch)
         return batch
 
@@ -630,6 +634,7 @@ class BatchDelivery:
         "is_reported",
         "loop",
         "on_done",
+        "on_wait",
         "part_ends",
         "partition",
         "parts",
@@ -658,6 +663,8 @@ class BatchDelivery:
         """For a part, the index that its first record had before any split."""
         self.on_done: Callable[[BatchDelivery], object] | None = None
         """Called with this delivery when it has its outcome, or with each of its parts."""
+        self.on_wait: Callable[[BatchDelivery], object] | None = None
+        """Called by `note_wait`, until the batch is done or split."""
         self.base_offset = NO_OFFSET
         self.append_time_ms = -1
         """The broker's timestamp for all records, if the topic uses LogAppendTime; otherwise -1."""
@@ -675,6 +682,11 @@ class BatchDelivery:
         if self.parts:
             return sum(part.open_count for part in self.parts)
         return 0 if self.is_done else len(self.timestamps)
+
+    def note_wait(self) -> None:
+        """Tell the sender that a caller begins to wait for one of the records."""
+        if self.on_wait is not None:
+            self.on_wait(self)
 
     def succeed(self, base_offset: int, append_time_ms: int) -> None:
         """Mark the records as written; `base_offset` is NO_OFFSET if it is unknown (acks=0)."""
@@ -716,7 +728,7 @@ class BatchDelivery:
         for index, waiting in self.waiting.items():
             part, part_index = self.locate(index)
             part.waiting[part_index] = waiting
-        self.waiting = {}
+        self.waiting, self.on_wait = {}, None
         self.timestamps = array("q")
         return self.parts
 
@@ -747,7 +759,7 @@ class BatchDelivery:
         return RecordMetadata(self.topic, self.partition, offset, timestamp_ms)
 
     def _finish(self) -> None:
-        self.is_done = True
+        self.is_done, self.on_wait = True, None
         if self.on_done is not None:
             self.on_done(self)
         for index in list(self.waiting):

@@ -46,6 +46,7 @@ class Delivery:
     def __await__(self) -> Generator[Any, None, RecordMetadata]:
         """Wait until the record is written; raises its error."""
         if not self.done():
+            self._batch.note_wait()
             yield self
         return self.result()
 

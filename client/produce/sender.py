@@ -39,8 +39,9 @@ from ..lifecycle.tasks import BackgroundTask, task_error
 from ..network.metadata import error_code_of
 from ..network.network import Network, Signal, Wakeup, resolve
 from ..network.reactions import INIT_PRODUCER_ID, PRODUCE, Reaction
-from .accumulator import ADDED, NO_OFFSET, Accumulator, ProducerBatch
+from .accumulator import ADDED, NO_OFFSET, Accumulator, BatchDelivery, ProducerBatch
 from .delivery import Delivery
+from .linger import LoneCaller
 
 log = logging.getLogger(__name__)
 
@@ -87,6 +88,9 @@ class Sender:
         self._acks = acks
         self._wakeup = Wakeup(network.loop)
         self._in_flight: dict[int, int] = {}
+        self._lone_caller = LoneCaller()
+        if accumulator.settings.may_skip_linger:
+            accumulator.on_wait = self._note_wait
         self._next_id_try_ms = 0
         self._id_origin = network.metadata.cluster_id, network.outage_count
         self._id_error: KafkaError | None = None
@@ -143,6 +147,7 @@ class Sender:
         error = KafkaTimeout("the producer was closed before this record was delivered")
         self.refusal = self.refusal or error
         self._fail_all(error)
+        self._lone_caller.forget()
 
     async def _run(self) -> None:
         accumulator = self._accumulator
@@ -159,11 +164,20 @@ class Sender:
                     ) from self._first_failure
                 await self._get_producer_id()
                 continue
+            is_awaited = self._lone_caller.is_waiting(accumulator.buffered_bytes, now_ms)
+            if is_awaited and not any(self._in_flight.values()):
+                accumulator.close_open()
             self._send_ready(now_ms)
             next_ms = accumulator.next_ms(now_ms)
             if accumulator.needs_producer_id:
                 next_ms = min(next_ms or self._next_id_try_ms, self._next_id_try_ms)
             await self._wakeup.wait(next_ms)
+
+    def _note_wait(self, batch: BatchDelivery) -> None:
+        """Wake `_run` for a lone caller. Other ready tasks run first, and may overlap with it."""
+        now_ms = self._network.now_ms()
+        if self._lone_caller.note_wait(batch, self._accumulator.buffered_bytes, now_ms):
+            self._wakeup.set()
 
     def _check_producer_id(self) -> None:
         """Give up an id that another producer may get too: batches would count as duplicates.
