@@ -610,10 +610,10 @@ def record_bytes(key: bytes | None, value: bytes | None, headers: Sequence[Recor
 
 def _headers_bytes(headers: Sequence[RecordHeader]) -> int:
     """Return an upper bound for the size of the headers."""
-    return sum(
-        HEADER_OVERHEAD_BYTES + 4 * len(name) + (len(value) if value else 0)
-        for name, value in headers
-    )
+    size_bytes = 0
+    for name, value in headers:  # This runs for every record, and `sum` is slower.
+        size_bytes += HEADER_OVERHEAD_BYTES + 4 * len(name) + (len(value) if value else 0)
+    return size_bytes
 
 
 Callback = Callable[..., object]

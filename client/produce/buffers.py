@@ -6,7 +6,7 @@ measures, hashes or encodes it.
 """
 
 import re
-from collections.abc import Mapping, Sequence, Sized
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from ...protocol.records import RecordHeader
@@ -28,6 +28,8 @@ def as_bytes(data: Any) -> bytes | None:
     """
     if data is None or type(data) is bytes:
         return data
+    if type(data) is bytearray:
+        return bytes(data)
     with memoryview(data) as view:
         if view.format.endswith(_CHARACTERS):
             raise TypeError("text has to be encoded")
@@ -41,7 +43,7 @@ def as_bytes(data: Any) -> bytes | None:
 
 def value_as_bytes(value: Any) -> bytes | None:
     """Convert a value like `as_bytes`; an empty one of any type, such as "", needs no encoding."""
-    return b"" if isinstance(value, Sized) and len(value) == 0 else as_bytes(value)
+    return b"" if hasattr(value, "__len__") and len(value) == 0 else as_bytes(value)
 
 
 def header_pairs(headers: Headers) -> Sequence[RecordHeader]:
