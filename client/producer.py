@@ -27,7 +27,7 @@ import contextlib
 import logging
 import time
 from asyncio.tasks import sleep
-from collections.abc import AsyncGenerator, Callable, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from datetime import datetime
 from functools import partial
 from random import Random
@@ -36,6 +36,7 @@ from typing import Any, Final, Literal, Self, Unpack
 
 from ..protocol.compression import CompressionType
 from ..protocol.errors import ErrorCode, KafkaError
+from ..protocol.records import RecordHeader
 from ..transport.connection import MAX_QUOTA_DELAY_MS
 from .administration.side_topics import SideTopics
 from .client import Client
@@ -58,7 +59,7 @@ from .produce.accumulator import (
     AccumulatorSettings,
     record_bytes,
 )
-from .produce.buffers import Headers, as_bytes, header_pairs, value_as_bytes
+from .produce.buffers import as_bytes, header_pairs, value_as_bytes
 from .produce.delivery import Delivery
 from .produce.linger import DEFAULT_LINGER_MS
 from .produce.partitioner import (
@@ -73,6 +74,7 @@ from .record import ConsumerRecord, RecordMetadata
 
 log = logging.getLogger(__name__)
 
+Headers = Mapping[str, bytes | None] | Sequence[RecordHeader]
 CompressionName = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 Acks = Literal["all", -1, 0, 1]
 Serializer = Callable[[Any], bytes | None]

@@ -11,8 +11,6 @@ from typing import Any, Final
 
 from ...protocol.records import RecordHeader
 
-Headers = Mapping[str, bytes | None] | Sequence[RecordHeader]
-
 # Parts of a buffer's format, as in "T{i:count:O:item:}".
 _FIELD_NAME: Final = re.compile(":[^:]*:")
 _STRUCTURE: Final = "T"
@@ -46,7 +44,7 @@ def value_as_bytes(value: Any) -> bytes | None:
     return b"" if hasattr(value, "__len__") and len(value) == 0 else as_bytes(value)
 
 
-def header_pairs(headers: Headers) -> Sequence[RecordHeader]:
+def header_pairs(headers: Mapping[str, Any] | Sequence[RecordHeader]) -> Sequence[RecordHeader]:
     """Return a copy of the headers as (name, value) pairs; raises the errors of `as_bytes`."""
     pairs = headers.items() if isinstance(headers, Mapping) else headers
     return [(name, as_bytes(value)) for name, value in pairs]
