@@ -13,8 +13,9 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
   record may still be written. `ShareConsumer.acknowledge` returns nothing: call `commit`.
 - Each call passes through another thread, which takes a tenth of a millisecond or more. `send_many`
   and `getmany` do this once for many records. `Producer.send` does not wait for that thread if the
-  record consists of `bytes`, has less than 16 KiB, and finds room in the buffer. It does wait if
-  the producer has a serializer, a partitioner function or a `transactional_id`, and with gevent.
+  serialized record consists of `bytes`, has less than 16 KiB, and finds room in the buffer. It does
+  wait if the producer has a serializer that is not known to be pure (`serializers.pure`), a
+  partitioner function or a `transactional_id`, and with gevent.
 - `Consumer.getone` and `for` pass through that thread once for many records, unless the consumer
   has a deserializer that is not known to be pure (`serializers.pure`). Positions and commits
   cover only the records that the program has been given.
@@ -27,7 +28,8 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
   before those of earlier records.
 - Serializers, deserializers and partitioners run in the thread of the background loop. A blocking
   call from there would wait for itself, so it raises RuntimeError. If they block the thread for 30
-  seconds, all calls that wait for it raise KafkaTimeout.
+  seconds, all calls that wait for it raise KafkaTimeout. As an exception, `send` runs the
+  serializers in the caller's thread if all of them are pure.
 - Ctrl-C interrupts a call, and the client remains usable. An interrupted read skips no record. If
   threads share the consumer, they may get some records twice.
 
