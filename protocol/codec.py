@@ -44,9 +44,12 @@ CHUNKS_PER_JOIN = 1024
 T = TypeVar("T")
 
 
-def array(element: FieldType) -> Array:
-    """Return the type of an array of `element`."""
-    return Array(element)
+def array(element: FieldType, *, accepts_encoded: bool = False) -> Array:
+    """Return the type of an array of `element`.
+
+    With `accepts_encoded`, the encoder also takes results of `encode_element` as elements.
+    """
+    return Array(element, accepts_encoded)
 
 
 def field(
@@ -104,6 +107,13 @@ def encode(message: object, version: int) -> list[Buffer]:
     return chunks
 
 
+def encode_element(message_class: type, element: object, version: int) -> bytes:
+    """Encode one structure of a message ahead of time, to send it many times; see `array`."""
+    chunks: list[Buffer] = []
+    _element_encoder_of(message_class, type(element), version)(element, chunks.append)
+    return b"".join(chunks)
+
+
 def encode_in_steps(message: object, version: int) -> Generator[int, None, list[Buffer]]:
     """Encode a message that may have long arrays, and yield 1 after each structure in them.
 
@@ -155,13 +165,18 @@ def _stepped_encoder_of(cls: type, version: int) -> Callable[..., Iterator[int]]
     return _compile(cls, version, "encode_in_steps")
 
 
-def _compile(cls: type, version: int, function: "Function") -> Any:
+@cache
+def _element_encoder_of(cls: type, element: type, version: int) -> Encoder:
+    return _compile(cls, version, "encode", element)
+
+
+def _compile(cls: type, version: int, function: "Function", part: type | None = None) -> Any:
     from .compiler import generate
 
     schema = schema_of(cls)
     if version not in schema.versions:
         raise ValueError(f"{schema.name} has no version {version}")
-    generated = generate(cls, version, function)
+    generated = generate(cls, version, function, part)
     namespace = dict(generated.names)
     # The source is safe to execute: its names come from the declarations, not from the network.
     exec(compile(generated.text, f"<{schema.name} v{version}>", "exec"), namespace)  # noqa: S102

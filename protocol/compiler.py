@@ -44,14 +44,14 @@ class Generated:
     names: dict[str, Any]
 
 
-def generate(cls: type, version: int, function: Function) -> Generated:
-    """Generate the encoder or the decoder for one version of a message."""
+def generate(cls: type, version: int, function: Function, part: type | None = None) -> Generated:
+    """Generate the encoder or the decoder for one version of a message, or for a `part` of it."""
     names = {name: value for name, value in vars(primitives).items() if name.islower()}
     names |= {"ProtocolError": primitives.ProtocolError, "cannot_carry": cannot_carry}
     names |= {"max_cost": primitives.MAX_COST, "max_plain_bytes": primitives.MAX_PLAIN_BYTES}
     writers = {"encode": _Encoder, "encode_in_steps": _SteppedEncoder, "decode": _Decoder}
     source = writers[function](schema_of(cls), version, names)
-    source.function(cls)
+    source.function(part or cls)
     return Generated("\n".join([*source.lines, ""]), names)
 
 
@@ -178,7 +178,7 @@ class _Encoder(_Source):
             case Variable():
                 self.bytes(field, value, append)
             case Array():
-                self.array(field, field.type.element, value, append)
+                self.array(field, field.type, value, append)
             case _:
                 self.nested(field, field.type, value, append)
 
@@ -188,7 +188,7 @@ class _Encoder(_Source):
         self.add(f"{append}({self.compact}{self.nullable(field)}bytes_length({name}))")
         self.block(f"if {name}:", lambda: self.add(f"{append}({name})"))
 
-    def array(self, field: FieldDeclaration, element: FieldType, value: str, append: str) -> None:
+    def array(self, field: FieldDeclaration, array: Array, value: str, append: str) -> None:
         name = self.unique_name(field.name)
         self.add(f"{name} = {value}")
         self.add(f"{append}({self.compact}{self.nullable(field)}bytes_length({name}))")
@@ -196,10 +196,14 @@ class _Encoder(_Source):
         items = f"{name} or ()" if self.nullable(field) else name
 
         def body() -> None:
-            if isinstance(element, type):
-                self.element(element, item, append)
-            else:
+            element = array.element
+            if not isinstance(element, type):
                 self.field(_element_of(field, element), item, append)
+            elif array.accepts_encoded:
+                self.block(f"if type({item}) is bytes:", lambda: self.add(f"{append}({item})"))
+                self.block("else:", lambda: self.element(element, item, append))
+            else:
+                self.element(element, item, append)
 
         self.block(f"for {item} in {items}:", body)
 
@@ -236,7 +240,8 @@ class _Encoder(_Source):
                 self.add(f"{tags}.append(({field.tag}, {chunks}))")
 
             self.block(f"if {self.default_test(field, f'{value}.{field.name}')}:", body)
-        self.add(f"encode_tags({tags}, {append})")
+        self.block(f"if {tags}:", lambda: self.add(f"encode_tags({tags}, {append})"))
+        self.block("else:", lambda: self.add(f"{append}(b'\\0')"))
 
 
 class _SteppedEncoder(_Encoder):
@@ -393,8 +398,11 @@ class _Decoder(_Source):
             self.unique_name("tag"),
             self.unique_name("end"),
         )
-        self.add(f"{count}, position, budget = decode_tag_count(view, position, budget)")
-        self.add(f"{tag} = -1")
+
+        def all_tags() -> None:
+            self.add(f"{count}, position, budget = decode_tag_count(view, position, budget)")
+            self.add(f"{tag} = -1")
+            self.block(f"for _ in range({count}):", one_tag)
 
         def one_tag() -> None:
             self.add(f"{tag}, position, {end} = decode_tag(view, position, {tag})")
@@ -407,7 +415,8 @@ class _Decoder(_Source):
             wrong = f"raise ProtocolError('the size of tag {field.tag} is wrong', position)"
             self.block(f"if position != {end}:", lambda: self.add(wrong))
 
-        self.block(f"for _ in range({count}):", one_tag)
+        self.block("if view[position]:", all_tags)
+        self.block("else:", lambda: self.add("position += 1"))
 
     def cost(self, field: FieldDeclaration) -> int:
         """The cost of one value in the budget, without its tagged fields and array elements."""

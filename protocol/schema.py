@@ -47,6 +47,7 @@ class Array:
     """An array of a primitive type or structure."""
 
     element: "FieldType"
+    accepts_encoded: bool = False
 
 
 FieldType = Fixed | Variable | Array | type

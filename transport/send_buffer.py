@@ -116,6 +116,8 @@ class TransportSendBuffer:
 
     def send(self, chunks: Sequence[Chunk]) -> None:
         """Write the chunks to the transport until it requests a pause."""
+        if len(chunks) > MAX_VECTOR:
+            chunks = join_neighbours(chunks)
         self._queue.extend(chunks)
         self.size_bytes += sum(map(len, chunks))
         self._write()

@@ -161,7 +161,9 @@ class FetchResponseTopic:
 
     topic: str = field(STRING, "0-12", default="", ignorable=True)
     topic_id: bytes = field(UUID, "13+", default=ZERO_UUID, ignorable=True)
-    partitions: list[FetchResponsePartition] = field(array(FetchResponsePartition))
+    partitions: list[FetchResponsePartition] = field(
+        array(FetchResponsePartition, accepts_encoded=True)
+    )
 
 
 @struct
