@@ -76,8 +76,8 @@ def handle(
 ) -> None:
     """Pass each batch to its partition, and respond when all are acknowledged.
 
-    Not every request comes here: one that differs from an earlier one only in its batch takes
-    `shared/produce_shortcut.py`. So put a check of the records into
+    Not every request comes here: one that differs from an earlier one only in its partition and
+    batch takes `shared/produce_shortcut.py`. So put a check of the records into
     `replica/batch_checks.py::refuse_batch`, which sees every batch.
 
     `wait` already has results if the request continues after a request to the coordinator of its

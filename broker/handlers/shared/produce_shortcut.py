@@ -1,16 +1,16 @@
 """An optimisation: handle repeated produce requests without decoding them.
 
-Successive requests of a producer to one partition differ only in the correlation id and the batch:
+A producer's requests with one batch for the same topic differ only in a few fields:
 
-    | key version | correlation id | client id ... partition index | length | batch | tags |
-    |--- equal ---|--- differs ----|----------- equal -------------|-- differ ------|- 0 -|
+    | key version | correlation id | client id ... topic | partition index | length | batch | tags |
+    |--- equal ---|--- differs ----|------- equal -------|------------- differ -------------|- 0 --|
 
 The first request takes the ordinary path (`produce.py::handle`). `Shortcuts.remember` then stores
-its equal bytes together with the partition and the decoded request. `Shortcuts.find` recognizes the
-next request by these bytes, and puts its batch into the stored request, which passes the hooks like
+its equal bytes together with the decoded request. `Shortcuts.find` recognizes the next request by
+these bytes, and puts its partition and batch into the stored request, which passes the hooks like
 any other (`dispatcher.py`). Only the batch is left to append. The response differs from the first
-one in the correlation id and three offsets, so it is made from a template that the ordinary encoder
-has written.
+one in the correlation id, the partition index and three offsets, so it is made from a template that
+the ordinary encoder has written.
 
 Checks, append, acknowledgements and responses with errors are those of the ordinary path; a test
 compares the responses of both, byte by byte. Only this module handles bytes of the protocol without
@@ -38,6 +38,7 @@ from ....protocol.primitives import (
     encode_varint,
 )
 from ...coordinator.registry import INTERNAL_TOPICS
+from ...metadata.image import TopicImage
 from ...replica.partition import AppendResult, Partition
 from ...requests.context import Context
 from ...requests.exchange import Exchange, Route
@@ -45,7 +46,7 @@ from ..produce import ALL_REPLICAS, ATTRIBUTES_LOW_BYTE, LEADER_ONLY, ProduceWai
 from .topics import find_topic
 
 MAX_REMEMBERED = 64
-"""Maximum number of shortcuts for one connection."""
+"""Maximum number of shortcuts for one connection. Each serves all partitions of a topic."""
 MAX_LENGTHS = 4
 """Maximum number of different lengths of the start that repeated requests have in common. It
 depends mostly on the length of the topic's name."""
@@ -54,10 +55,10 @@ _VERSION_END = 4
 _CORRELATION_ID_END = 8
 _TAGS = bytes(3)  # The partition, the topic and the request have no tagged fields.
 _FRAME_START = Struct(">ii")  # frame size, correlation id
-_OFFSETS = Struct(">qqq")  # base offset, log append time, log start offset
-_MARKS = (0x0102030405060708, 0x1112131415161718, 0x2122232425262728)
-"""Values that are encoded in place of the three offsets, to find their positions in the
-response."""
+_INDEX = Struct(">i")
+_RESULT = Struct(">ihqqq")  # index, error code, base offset, log append time, log start offset
+_MARKS = (0, 0, 0x0102030405060708, 0x1112131415161718, 0x2122232425262728)
+"""Values that are encoded in place of a result, to find its position in the response."""
 
 
 class Shortcuts:
@@ -73,50 +74,52 @@ class Shortcuts:
         """Return the shortcut for a request, with its batch in `data`; None if there is none."""
         for end in self._lengths:
             shortcut = self._by_start.get(_start(frame, end))
-            if shortcut is not None and not shortcut.partition.is_removed:
-                shortcut.data.records = batch = _batch(frame, end, shortcut.is_flexible)
-                return None if batch is None else shortcut
+            if shortcut is not None:
+                return shortcut if shortcut.load(frame, end) else None
         return None
 
     def remember(
         self, frame: memoryview, request: ProduceRequest, route: Route, context: Context
     ) -> None:
         """Create a shortcut from a decoded request, if it has only one batch."""
-        partition = _only_partition(request, context)
-        if route.version < FIRST_VERSION or partition is None:
+        topic = _only_topic(request, context)
+        if route.version < FIRST_VERSION or topic is None:
             return
-        end = _length_position(frame, request, route.has_flexible_request)
+        end = _length_position(frame, request, route.has_flexible_request) - _INDEX.size
         if end not in self._lengths:
             if len(self._lengths) == MAX_LENGTHS:
                 return
             self._lengths.append(end)
         if len(self._by_start) == MAX_REMEMBERED:
             self._by_start.clear()
-        self._by_start[_start(frame, end)] = Shortcut(partition, request, route, context)
+        self._by_start[_start(frame, end)] = Shortcut(topic, request, route, context)
 
 
 class Shortcut:
-    """The partition and response template for produce requests that differ only in the batch."""
+    """A decoded request and a response template, for any batch and any partition of one topic."""
 
     __slots__ = (
         "_after",
         "_before",
         "_context",
+        "_partition",
         "_size",
+        "_topic",
+        "_topic_id",
         "acks",
         "data",
         "is_flexible",
-        "partition",
         "request",
         "route",
     )
 
     def __init__(
-        self, partition: Partition, request: ProduceRequest, route: Route, context: Context
+        self, image: TopicImage, request: ProduceRequest, route: Route, context: Context
     ) -> None:
         topic = request.topic_data[0]
         self._context = context
-        self.partition = partition
+        self._topic, self._topic_id = image.name, image.topic_id
+        self._partition: Partition
         self.route = route
         self.acks = request.acks
         self.is_flexible = route.has_flexible_request
@@ -124,39 +127,57 @@ class Shortcut:
         """The partition's part of `request`; it has records only while they are handled."""
         self.request = replace(request, topic_data=[replace(topic, partition_data=[self.data])])
         encoded = b"".join(map(bytes, encode(self._marked_response(), route.version)))
-        before, _, self._after = encoded.partition(_OFFSETS.pack(*_MARKS))
+        before, _, self._after = encoded.partition(_RESULT.pack(*_MARKS))
         self._before = (b"\0" if route.has_flexible_response else b"") + before
-        self._size = 4 + len(self._before) + _OFFSETS.size + len(self._after)
+        self._size = 4 + len(self._before) + _RESULT.size + len(self._after)
+
+    def load(self, frame: memoryview, position: int) -> bool:
+        """Take the partition index at `position`, and the batch; False if either is unusable."""
+        batch = _batch(frame, position + _INDEX.size, self.is_flexible)
+        if batch is None:
+            return False
+        (index,) = _INDEX.unpack_from(frame, position)
+        partition = self._context.replicas.partitions.get((self._topic, index))
+        # The topic may have been deleted, and another one created with its name.
+        if partition is None or partition.topic_id != self._topic_id:
+            return False
+        self._partition, self.data.index, self.data.records = partition, index, batch
+        return True
 
     def handle(self, exchange: Exchange, request: ProduceRequest, context: Context) -> None:
         """Check and stage the batch, as `produce.py::handle` does."""
-        replicas = context.replicas
+        replicas, partition = context.replicas, self._partition
         batch: Any = self.data.records
-        result = replicas.append(self.partition, batch, context.clock.now_ms(), self.acks)
-        replicas.finish_after_write(ShortcutWait(exchange, self, result), request.timeout_ms)
+        result = replicas.append(partition, batch, context.clock.now_ms(), self.acks)
+        wait = ShortcutWait(exchange, self, partition, result)
+        replicas.finish_after_write(wait, request.timeout_ms)
 
-    def answer(self, exchange: Exchange, result: AppendResult) -> None:
+    def answer(self, exchange: Exchange, partition: Partition, result: AppendResult) -> None:
         """Send the response to a successful request, made from the template."""
-        offsets = _OFFSETS.pack(
+        fields = _RESULT.pack(
+            partition.index,
+            0,
             result.base_offset,
             result.log_append_time_ms,
-            self.partition.log.log_start_offset,
+            partition.log.log_start_offset,
         )
         start = _FRAME_START.pack(self._size, exchange.correlation_id)
-        exchange.answer_frame(start + self._before + offsets + self._after)
+        exchange.answer_frame(start + self._before + fields + self._after)
 
-    def answer_failure(self, exchange: Exchange, result: AppendResult) -> None:
+    def answer_failure(
+        self, exchange: Exchange, partition: Partition, result: AppendResult
+    ) -> None:
         """Send the response to a failed request, made by the ordinary encoder."""
         wait = ProduceWait(exchange, self.acks, self._context)
         topic = self.request.topic_data[0]
-        wait.add_topic(topic.name, topic.topic_id).append((self.data.index, self.partition, result))
+        wait.add_topic(topic.name, topic.topic_id).append((partition.index, partition, result))
         wait.finish()
 
     def _marked_response(self) -> ProduceResponse:
-        base_offset, log_append_time_ms, log_start_offset = _MARKS
+        index, error_code, base_offset, log_append_time_ms, log_start_offset = _MARKS
         partition = ProduceResponsePartition(
-            index=self.data.index,
-            error_code=0,
+            index=index,
+            error_code=error_code,
             base_offset=base_offset,
             log_append_time_ms=log_append_time_ms,
             log_start_offset=log_start_offset,
@@ -171,34 +192,36 @@ class Shortcut:
 class ShortcutWait:
     """Waits for the write and the acknowledgements of a request with a shortcut."""
 
-    __slots__ = ("_exchange", "_result", "_shortcut")
+    __slots__ = ("_exchange", "_partition", "_result", "_shortcut")
 
-    def __init__(self, exchange: Exchange, shortcut: Shortcut, result: AppendResult) -> None:
+    def __init__(
+        self, exchange: Exchange, shortcut: Shortcut, partition: Partition, result: AppendResult
+    ) -> None:
         self._exchange = exchange
         self._shortcut = shortcut
+        self._partition = partition
         self._result = result
 
     def partitions(self) -> list[Partition]:
         """Return the partition whose changes may end the wait, as a list."""
-        return [self._shortcut.partition]
+        return [self._partition]
 
     def is_ready(self) -> bool:
         """Whether the batch is acknowledged or has failed."""
-        shortcut = self._shortcut
-        if shortcut.acks == LEADER_ONLY:
+        if self._shortcut.acks == LEADER_ONLY:
             return True
-        return shortcut.partition.acks_outcome(self._result) is not None
+        return self._partition.acks_outcome(self._result) is not None
 
     def finish(self) -> None:
         """Send the response; a batch that is not acknowledged by now has timed out."""
         shortcut, result = self._shortcut, self._result
         outcome: ErrorCode | None = result.error_code
         if shortcut.acks == ALL_REPLICAS:
-            outcome = shortcut.partition.acks_outcome(result)
+            outcome = self._partition.acks_outcome(result)
         if outcome is ErrorCode.NONE:
-            shortcut.answer(self._exchange, result)
+            shortcut.answer(self._exchange, self._partition, result)
         else:
-            shortcut.answer_failure(self._exchange, result)
+            shortcut.answer_failure(self._exchange, self._partition, result)
 
     def fail(self, error: Exception) -> None:
         """Close the connection because the response could not be created."""
@@ -239,8 +262,8 @@ def _batch(frame: memoryview, position: int, is_flexible: bool) -> memoryview | 
     return frame[position:end]
 
 
-def _only_partition(request: ProduceRequest, context: Context) -> Partition | None:
-    """Return the request's partition; None if it has several batches or expects no response."""
+def _only_topic(request: ProduceRequest, context: Context) -> TopicImage | None:
+    """Return the request's topic; None if it has several batches or expects no response."""
     if request.acks not in (LEADER_ONLY, ALL_REPLICAS) or request.transactional_id is not None:
         return None
     if len(request.topic_data) != 1 or len(request.topic_data[0].partition_data) != 1:
@@ -249,4 +272,4 @@ def _only_partition(request: ProduceRequest, context: Context) -> Partition | No
     found = find_topic(context.controller.image, topic.name, topic.topic_id)
     if isinstance(found, ErrorCode) or found.name in INTERNAL_TOPICS:
         return None
-    return context.replicas.find(found.name, topic.partition_data[0].index)
+    return found

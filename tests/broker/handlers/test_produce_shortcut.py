@@ -1,5 +1,6 @@
 """The Produce shortcut returns the same bytes as the normal path, and applies only when it fits."""
 
+from itertools import product
 from pathlib import Path
 from unittest.mock import patch
 
@@ -34,12 +35,12 @@ async def answers_to(
 ) -> list[bytes]:
     """Send the batches one after another; return the bytes of every response."""
     async with serving(data_dir, clock=SetClock()) as node:
-        await node.create("orders", **options)
+        await node.create("orders", 2, **options)
         client = await node.connect()
         topic_id = parts_of(node.node).controller.image.topics["orders"].topic_id
         answers: list[bytes] = []
-        for batch in BATCHES:
-            request = produce_request("orders", batch, acks=acks, topic_id=topic_id)
+        for batch, index in product(BATCHES, (0, 1, 2)):  # The last partition does not exist.
+            request = produce_request("orders", batch, index=index, acks=acks, topic_id=topic_id)
             if version < 13:
                 request.topic_data[0].topic_id = bytes(16)
             client.send(request, version)
@@ -72,10 +73,22 @@ async def test_the_shortcut_applies_from_the_second_request_on(node: ServedNode)
     assert bytes(found.data.records) == bytes(batch_of(b"other"))
 
 
+async def test_one_shortcut_serves_all_partitions_of_a_topic_at_once(node: ServedNode) -> None:
+    await node.create("orders", partitions=3)
+    client = await node.connect()
+    await produced(client, "orders", b"a")
+    frames = [client.frame(produce_request("orders", batch_of(), index=i), 9) for i in range(3)]
+    assert all(shortcuts_of(node).find(memoryview(frame)[4:]) for frame in frames)
+    client.send_bytes(b"".join(frames))
+    for expected in ((0, 1), (1, 0), (2, 0)):
+        (result,) = (await client.receive(ProduceRequest, 9)).responses[0].partition_responses
+        assert (result.index, result.base_offset) == expected
+
+
 @pytest.mark.parametrize(
     "other",
     [
-        produce_request("orders", batch_of(), index=1),
+        produce_request("orders", batch_of(), index=2),
         produce_request("other", batch_of()),
         produce_request("orders", batch_of(), acks=1),
         produce_request("orders", batch_of(), acks=0),
