@@ -9,7 +9,8 @@ partitions, or `max_wait_ms` has passed, and then reads them again (`Fetch`).
     other session epoch   an incremental request (KIP-227): reads only partitions that have changed,
                           and the response has only those with news
 
-Both are read in the same way: a request without a session gets one that ends with its response. A
+Both are read in the same way. A request without a session uses one that belongs to its connection
+(`shared/implicit_fetch.py`), or one that ends with its response if it has very few partitions. A
 session has one request at a time. If the client sends the next one over another connection, the
 waiting request returns what there is; in Kafka it fails with INVALID_FETCH_SESSION_EPOCH.
 
@@ -47,12 +48,13 @@ from ..replica.fetch_sessions import (
     FetchSession,
     SessionPartition,
 )
+from ..replica.implicit_sessions import ImplicitSession
 from ..replica.manager import ReplicaManager, Unserved
 from ..replica.partition import Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import FULL_ACCESS, READ, TOPIC, Access
-from .shared import follower_fetch
+from .shared import follower_fetch, implicit_fetch
 from .shared.fetch_responses import (
     MAX_WAIT_MS,
     READ_ERRORS,
@@ -98,11 +100,13 @@ def _is_of_repair(request: FetchRequest) -> bool:
 def _open_session(
     exchange: Exchange, request: FetchRequest, context: Context
 ) -> FetchSession | ErrorCode:
-    """Return a new session for a full request, and the existing one for an incremental request."""
+    """Return a new or implicit session for a full request, and else the one that it continues."""
     sessions, principal = context.fetch_sessions, exchange.session.principal
     uses_topic_ids = exchange.version >= FIRST_VERSION_WITH_TOPIC_IDS
     if _is_full(request):
         sessions.close_own(request.session_id, principal)
+        if implicit_fetch.applies(exchange, request):
+            return implicit_fetch.open_session(exchange, request, context)
         session = FetchSession(uses_topic_ids, principal)
         session.update(request.topics)
         return session
@@ -138,8 +142,10 @@ class Fetch:
         reader = PartitionReader(self._request, self._context, access)
         if access is not FULL_ACCESS:
             self._session.note_acls(access.version)
+        if isinstance(self._session, ImplicitSession):
+            self._session.note_deleted(self._context.controller.image.deleted_topics)
         self._session.take_newly_moved()
-        for partition in self._session.moved:
+        for partition in self._session.to_read():
             reader.read(partition)
             if reader.is_full and not self._is_full:
                 break  # The next request begins with the remaining partitions.
@@ -195,11 +201,15 @@ class Fetch:
             if not topics or topics[-1].topic != name or topics[-1].topic_id != topic_id:
                 topics.append(FetchResponseTopic(topic=name, topic_id=topic_id, partitions=[]))
             topics[-1].partitions.append(response)
-        if session.id == NO_SESSION:
-            session.close()
         response = FetchResponse(session_id=session.id, responses=topics)
         if has_errors:
             add_leaders(response, self._exchange, self._context)
+        if isinstance(session, ImplicitSession):
+            read, version = self._reader.responses, self._exchange.version
+            response.responses = implicit_fetch.with_idle_partitions(session, read, version)
+            self._context.implicit_sessions.keep(session)
+        elif session.id == NO_SESSION:
+            session.close()
         return response
 
 

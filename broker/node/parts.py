@@ -59,6 +59,7 @@ from ..raft.records import MetadataRecord
 from ..raft.timeouts import Timeouts
 from ..replica.fetch_sessions import FetchSessions
 from ..replica.housekeeping import Housekeeping
+from ..replica.implicit_sessions import ImplicitSessions
 from ..replica.manager import ReplicaManager
 from ..replica.movements import WatchedPartitions
 from ..replica.problems import report_storage
@@ -428,6 +429,7 @@ class Parts:
             self.store,
             self.housekeeping,
             FetchSessions(self.config.max_incremental_fetch_session_cache_slots, self._node.random),
+            ImplicitSessions(self.config.max_incremental_fetch_session_cache_slots),
             self.coordinators,
             self.clock,
             RefusalLog(self._loop.time),

@@ -26,7 +26,8 @@ partitions. If it is full, a new session replaces one that was unused for two mi
 smaller one that is at least two minutes old. If there is neither, the client has to fetch without a
 session.
 
-Followers have sessions of their own, see `follower_sessions.py`.
+Followers have sessions of their own, see `follower_sessions.py`. For clients that request no
+session, see `implicit_sessions.py`.
 """
 
 from collections.abc import Iterable, Iterator
@@ -66,6 +67,7 @@ class SessionPartition:
         "_watched",
         "asked",
         "high_watermark",
+        "idle_answer",
         "log_start_offset",
         "partition",
         "session",
@@ -81,6 +83,8 @@ class SessionPartition:
         self.topic_id = topic_id
         self.asked = asked
         self.high_watermark = self.log_start_offset = NO_RESPONSE
+        self.idle_answer = b""
+        """In an implicit session, the encoded answer with which the partition last settled."""
         self.partition: Partition | None = None
         """The local replica that this entry reads from, as last passed to `watch`; None before
         that."""
@@ -90,6 +94,12 @@ class SessionPartition:
     def has_open_transactions(self) -> bool:
         """Whether consumers of committed records may have to wait for the end of a transaction."""
         return self.partition is not None and bool(self.partition.producers.unstable)
+
+    def repeat_answer(self) -> bytes:
+        """Return `idle_answer`, and count it in the metrics like any other answer."""
+        if self.partition is not None:
+            self.partition.counters.fetches += 1
+        return self.idle_answer
 
     def watch(self, partition: "Partition") -> None:
         """Ask `partition` to call `moved` at the next change of its readable records."""
@@ -145,7 +155,7 @@ class FetchSession:
         """Whether a fetch request of this session is waiting for new records."""
         self.moved: dict[SessionPartition, None] = {}
         """The partitions that may have something new for the client, such as records or a higher
-        high watermark. The next response reads only these, in this order."""
+        high watermark. The next response reads only these."""
         self.newly_moved: list[SessionPartition] = []
         """The partitions that have changed since the waiting fetch last counted the available
         bytes."""
@@ -178,8 +188,15 @@ class FetchSession:
             for index in topic.partitions:
                 partition = partitions.pop((topic.topic, topic.topic_id, index), None)
                 if partition is not None:
-                    partition.unwatch()
-                    self.moved.pop(partition, None)
+                    self._forget(partition)
+
+    def _forget(self, partition: SessionPartition) -> None:
+        partition.unwatch()
+        self.moved.pop(partition, None)
+
+    def to_read(self) -> Iterable[SessionPartition]:
+        """Return the partitions that a fetch has to read, in order."""
+        return self.moved
 
     def note_acls(self, version: int) -> None:
         """If the version of the ACLs has changed, make the next fetch look at every partition.
@@ -198,13 +215,15 @@ class FetchSession:
         """
         size_bytes = len(answer.records or b"")
         has_records = size_bytes > 0
+        # A client whose log diverges from ours has to react to that, as it does to an error.
+        is_refused = answer.error_code != 0 or answer.diverging_epoch.end_offset >= 0
         if partition.partition is not None:
             counters = partition.partition.counters
             counters.fetches += 1
             counters.bytes_out += size_bytes
         is_news = (
             has_records
-            or answer.error_code != 0
+            or is_refused
             or answer.high_watermark != partition.high_watermark
             or answer.log_start_offset != partition.log_start_offset
         )
@@ -214,7 +233,7 @@ class FetchSession:
         if has_records:
             del self.moved[partition]
             self.moved[partition] = None
-        elif not answer.error_code and partition.asked.fetch_offset >= answer.high_watermark:
+        elif not is_refused and partition.asked.fetch_offset >= answer.high_watermark:
             del self.moved[partition]
         return is_news
 

@@ -119,9 +119,11 @@ class Housekeeping:
         be saved; they then apply only until the node restarts.
         """
         answers = [delete_records(partition, offset) for partition, offset in wanted]
-        await self._store.save_log_starts(partition for partition, _ in wanted)
-        for partition, _ in wanted:
-            self._replicas.start_moved(partition)
+        try:
+            await self._store.save_log_starts(partition for partition, _ in wanted)
+        finally:
+            for partition, _ in wanted:
+                self._replicas.start_moved(partition)
         return answers
 
     async def delete_old_segments(self) -> None:

@@ -231,8 +231,7 @@ class ReplicaManager:
         while self._unwritten:
             unwritten, self._unwritten = self._unwritten, []
             staged, self._staged = self._staged, {}
-            for partition in staged:
-                self._write(partition)
+            self._write(*staged)
             for wait, timeout_ms in unwritten:
                 if wait.is_ready():
                     finish(wait)
@@ -248,7 +247,15 @@ class ReplicaManager:
         """Schedule `settle`, which writes the queued batches, for the next loop iteration."""
         self._loop.call_soon(self.settle)
 
-    def _write(self, partition: Partition) -> None:
+    def _write(self, *partitions: Partition) -> None:
+        for partition in partitions:
+            self._write_staged(partition)
+        self._advance(*partitions)
+        for partition in partitions:
+            if partition.end_watchers:
+                self._notify_followers(partition)
+
+    def _write_staged(self, partition: Partition) -> None:
         if partition.is_removed:
             return
         try:
@@ -261,9 +268,6 @@ class ReplicaManager:
         if partition.log.needs_flush:
             self._dirty[partition] = None
             self.is_full |= partition.log.unflushed_bytes > MAX_UNFLUSHED_BYTES
-        self._advance(partition)
-        if partition.end_watchers:
-            self._notify_followers(partition)
 
     def _start_flushing(self) -> None:
         if self._flushing is None:
@@ -293,7 +297,7 @@ class ReplicaManager:
     def _flushed(self, points: list[tuple[Partition, FlushPoint]]) -> None:
         for partition, point in points:
             partition.log.flushed(point)
-            self._advance(partition)
+        self._advance(*[partition for partition, _ in points])
         self.is_full = False
         waiting, self._waiting_for_room = self._waiting_for_room, []
         for resume in waiting:
@@ -307,17 +311,24 @@ class ReplicaManager:
             if self._purgatory.set_deadline(number, deadline_ms):
                 self._wake_by(deadline_ms)
 
-    def _advance(self, partition: Partition) -> None:
-        if partition.advance_high_watermark(self.now_ms()):
-            self.moved(partition)
+    def _advance(self, *partitions: Partition) -> None:
+        now_ms = self.now_ms()
+        if advanced := [each for each in partitions if each.advance_high_watermark(now_ms)]:
+            self.moved(*advanced)
 
-    def moved(self, partition: Partition) -> None:
+    def moved(self, *partitions: Partition) -> None:
         """Notify readers and waiting requests that the readable range or the leader has changed."""
-        if partition.watchers:
-            watchers, partition.watchers = partition.watchers, {}
-            for watcher in watchers:
-                self._purgatory.notify(watcher.moved())
-        self._purgatory.notify(partition)
+        # All watchers learn of the changes before any request is answered. A waiting fetch then
+        # returns the records of all these partitions, and not only those of the first.
+        keys: dict[Hashable, None] = {}
+        for partition in partitions:
+            if partition.watchers:
+                watchers, partition.watchers = partition.watchers, {}
+                for watcher in watchers:
+                    keys[watcher.moved()] = None
+            keys[partition] = None
+        for key in keys:
+            self._purgatory.notify(key)
 
     def start_moved(self, partition: Partition) -> None:
         """Notify readers and followers that the oldest records were deleted."""

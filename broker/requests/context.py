@@ -12,6 +12,7 @@ from ..controller.producer_ids import ProducerIds
 from ..metadata.live_config import LiveConfig
 from ..replica.fetch_sessions import FetchSessions
 from ..replica.housekeeping import Housekeeping
+from ..replica.implicit_sessions import ImplicitSessions
 from ..replica.manager import ReplicaManager
 from ..replica.store import PartitionStore
 from ..runtime.process import WallClock
@@ -37,6 +38,7 @@ class Context:
     store: PartitionStore
     housekeeping: Housekeeping
     fetch_sessions: FetchSessions
+    implicit_sessions: ImplicitSessions
     coordinators: Coordinators
     clock: WallClock
     refusals: RefusalLog

@@ -14,6 +14,7 @@ from ...protocol.codec import Decoder, Encoder, encode_in_steps
 from ...protocol.header import encode_response
 from ...protocol.lazy_dataclass import dataclass
 from ...transport.send_buffer import Chunk
+from ..replica.implicit_sessions import ImplicitSession
 from ..runtime.steps import finish
 from .api import Api
 from .permissions import FULL_ACCESS, Access
@@ -66,7 +67,9 @@ class Session:
     on_close: dict[object, Callable[[], None]] = field(
         default_factory=dict[object, Callable[[], None]]
     )
-    """The share sessions that end with the connection, each with the function that ends it."""
+    """The sessions that end with the connection, each with the function that ends it."""
+    implicit_session: ImplicitSession | None = None
+    """What the broker remembers of the connection's fetches that request no fetch session."""
     end_share_fetch: Callable[[], None] | None = None
     """Ends the wait of a ShareFetch that lets the later requests of the connection run."""
     member: tuple[str, str] | None = None

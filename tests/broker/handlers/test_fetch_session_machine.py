@@ -27,6 +27,7 @@ from minikafka.broker.metadata.image import Image, PartitionImage
 from minikafka.broker.metadata.records import TopicCreated, TopicDeleted
 from minikafka.broker.replica.epochs import LeaderEpochs
 from minikafka.broker.replica.fetch_sessions import FetchSessions
+from minikafka.broker.replica.implicit_sessions import ImplicitSessions
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import Producers
@@ -39,6 +40,7 @@ from minikafka.protocol.api.fetch import (
     FetchResponsePartition,
     ForgottenTopic,
 )
+from minikafka.protocol.codec import decode, encode
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 from minikafka.protocol.records import iterate, iterate_batches
@@ -77,6 +79,7 @@ class Broker:
             controller=SimpleNamespace(image=self.image),
             replicas=self.replicas,
             fetch_sessions=self.sessions,
+            implicit_sessions=ImplicitSessions(SLOTS),
         )
         self._data_dir = data_dir
         self._written = self._topics = 0
@@ -145,16 +148,18 @@ class Exchange:
     """One request without a connection."""
 
     correlation_id = 1
-    session = Session("PLAINTEXT")
+    is_lost = False
 
-    def __init__(self, version: int) -> None:
-        self.version = version
+    def __init__(self, version: int, session: Session) -> None:
+        self.version, self.session = version, session
         self.response: FetchResponse | None = None
         self.lose: Any = lambda: None
 
     def answer(self, response: FetchResponse) -> None:
         assert self.response is None
-        self.response = response
+        chunks: list[Any] = encode(response, self.version)
+        data = b"".join(each if isinstance(each, bytes) else each.read() for each in chunks)
+        self.response, _ = decode(FetchResponse, memoryview(data), self.version)
 
     def when_lost(self, cancel: Any) -> None:
         self.lose = cancel
@@ -178,6 +183,7 @@ class Client:
     readers: dict[Key, Reader] = field(default_factory=dict[Key, Reader])
     told: dict[tuple[Key, bytes], Told] = field(default_factory=dict[tuple[Key, bytes], Told])
     """The latest response for each partition, including those that are not read any more."""
+    connection: Session = field(default_factory=lambda: Session("PLAINTEXT"))
     session_id: int = 0
     epoch: int = 0
     sent: dict[Key, tuple[bytes, int]] = field(default_factory=dict[Key, tuple[bytes, int]])
@@ -221,7 +227,7 @@ class Client:
         is_limit_new = partition_max_bytes != self.partition_max_bytes
         self.min_bytes, self.partition_max_bytes = min_bytes, partition_max_bytes
         request = self._request(is_limit_new, **limits)
-        self.exchange = exchange = Exchange(self.version)
+        self.exchange = exchange = Exchange(self.version, self.connection)
         response = fetch.handle(exchange, request, self.broker.context)  # type: ignore[arg-type]
         if response is not None:
             exchange.answer(response)
@@ -306,8 +312,7 @@ class Client:
         if answer.error_code:
             return
         truth = self.broker.truth.get(key, [])
-        records: Any = answer.records  # A file slice, which only a socket turns into bytes.
-        batches = iterate_batches(records.read() if records else b"")
+        batches = iterate_batches(answer.records or b"")
         for record in (each for batch in batches for each in iterate(batch)):
             if record.offset >= reader.position:
                 assert record.offset == reader.position
@@ -426,6 +431,7 @@ class FetchSessionMachine(RuleBasedStateMachine):
     @invariant()
     def only_the_living_watch(self) -> None:
         living = set(self.broker.sessions._sessions.values())
+        living |= {client.connection.implicit_session for client in self.clients}
         parked = {id(key) for key in self.broker.replicas._purgatory._watched}
         for partition in self.broker.replicas.partitions.values():
             for watcher in partition.watchers:

@@ -511,3 +511,10 @@ async def test_every_version_with_sessions_by_id(node: ServedNode, version: int)
     await session.open([FetchRequestTopic(topic_id=topic_id, partitions=partitions)])
     await node.produce("orders", batch_of(b"a"))
     assert values(await session.poll()) == {("", 0): [b"a"]}
+
+
+async def test_a_diverging_epoch_is_news(node: ServedNode) -> None:
+    session, _ = await opened(node)
+    beyond_the_end = asking({("orders", 0): 5}, last_fetched_epoch=0)
+    answers = by_partition(await session.client.call(session.request(beyond_the_end), 12))
+    assert answers["orders", 0].diverging_epoch.end_offset == 0
