@@ -21,6 +21,7 @@ from .suites import SUITES
 PAGE: Final = ROOT / "docs/performance.md"
 QUICK: Final = Effort(rounds=1, scale=0.02, warms_up=False)
 IDLE_CHECK_S: Final = 3.0
+BASELINE: Final = "baseline"
 
 
 def main() -> int:
@@ -79,8 +80,8 @@ def _chosen(parser: argparse.ArgumentParser, options: argparse.Namespace) -> lis
     if unknown:
         parser.error(f"no suite or target is named {', '.join(sorted(unknown))}; see --list")
     is_partial = options.only or options.without or runner.GOALS in options.suites
-    if options.write and (is_partial or options.baseline or options.quick):
-        parser.error("--write needs whole suites: no goals, --only, --without, --baseline, --quick")
+    if options.write and (is_partial or options.quick):
+        parser.error("--write needs whole suites: no goals, --only, --without, --quick")
     if options.json and not options.json.parent.is_dir():
         parser.error(f"--json: there is no directory {options.json.parent}")
     available = _with_table() if options.write else SUITES
@@ -112,13 +113,13 @@ def _with_baseline(suites: Sequence[Suite], python: Python) -> list[Suite]:
 
     def extended(suite: Suite) -> Suite:
         first, *others = suite.targets
-        if not first.has_versions or first.library != "minikafka":
+        if not first.has_versions or first.library not in ("minikafka", "minikafka.sync"):
             return suite
-        targets = [first, replace(first, name="baseline", python=python)]
+        targets = [first, replace(first, name=BASELINE, python=python)]
         for target in others:
             targets.append(target)
             if target.library == "minikafka.sync":
-                targets.append(replace(target, name="baseline.sync", python=python))
+                targets.append(replace(target, name=f"{BASELINE}.sync", python=python))
         return replace(suite, targets=targets)
 
     return [extended(suite) for suite in suites]
@@ -139,10 +140,16 @@ def _measure(suites: Sequence[Suite], effort: Effort, json_file: Path | None, wr
             if table.failures or (writes and is_busy):
                 invalid.append(table.suite)
             elif writes:
-                PAGE.write_text(table.written_into(PAGE.read_text("utf-8")), "utf-8")
+                _write(table)
     if invalid:
         runner.say(f"{'Not written' if writes else 'Incomplete'}: {' '.join(invalid)}")
     return 1 if invalid else 0
+
+
+def _write(table: Table) -> None:
+    """Replace a table of the page, which shows no baseline."""
+    shown = replace(table, targets=[t for t in table.targets if not t.startswith(BASELINE)])
+    PAGE.write_text(shown.written_into(PAGE.read_text("utf-8")), "utf-8")
 
 
 if __name__ == "__main__":

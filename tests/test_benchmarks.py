@@ -139,6 +139,13 @@ def test_both_clients_and_the_burst_get_a_column_for_a_baseline():
     assert libraries == [["minikafka", "minikafka.sync"], ["minikafka"]]
 
 
+def test_the_page_gets_no_column_for_a_baseline(tmp_path, monkeypatch):
+    monkeypatch.setattr(command, "PAGE", tmp_path / "page.md")
+    command.PAGE.write_text("<!-- measured: suite -->\n<!-- end -->\n")
+    command._write(Table("suite", ["A", "baseline", "B", "baseline.sync"]))
+    assert "| | | A | B | ÷ B |\n" in command.PAGE.read_text("utf-8")
+
+
 def test_a_suite_without_a_table_runs_only_without_write(listed, capsys):
     assert listed() == [suite.name for suite in SUITES]
     assert listed("aged") == ["aged"]

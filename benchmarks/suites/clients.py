@@ -52,7 +52,6 @@ SUITE: Final = Suite(
         Case(name, measure, warm_up_s=None)
         for name, measure in {
             "`send`, 100 B": partial(_fresh_topic, clients.send, 50_000, 100),
-            "`send`, 1 KiB": partial(_fresh_topic, clients.send, 30_000, 1024),
             "send one record and wait": partial(
                 _fresh_topic, clients.send_and_wait, 2_000, 100, linger_ms=0
             ),
