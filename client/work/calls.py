@@ -15,7 +15,6 @@ import contextlib
 import inspect
 import os
 import sys
-import threading
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
@@ -35,7 +34,7 @@ _NOT_RUN: Final[tuple[type, ...]] = (
 )
 _UNFINISHED: Final[Any] = (CoroutineType, *_NOT_RUN, Future, asyncio.Future, Coroutine)
 
-HANDLER_THREADS: Final = WeakSet[threading.Thread]()
+HANDLER_THREADS: Final = WeakSet[object]()
 """The threads that only call handlers: those of a pool, and the main thread of a child process."""
 
 Ask = Callable[[], None]
