@@ -148,6 +148,13 @@ class TooManyDeliveries(Exception):
     """A share group has delivered the record so often that it would drop it next."""
 
 
+class NotStarted(Exception):
+    """A record's call was refused at the last moment, for example because of a pause or a stop.
+
+    `Work.began_s` is then 0, which tells the dispatcher that the handler was not called.
+    """
+
+
 class CannotStartHandler(Exception):
     """The handler's thread or process does not start. The record is not at fault."""
 

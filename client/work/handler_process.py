@@ -48,9 +48,9 @@ from .handler import (
     HandlerDied,
     HandlerFailed,
     HandlerTimeout,
+    NotStarted,
     decision_of,
 )
-from .starts import NotStarted
 
 log = logging.getLogger("minikafka.client.worker")
 

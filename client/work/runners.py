@@ -44,10 +44,10 @@ from .calls import (
     is_unfinished,
     worker_context,
 )
-from .handler import ATTEMPT, CannotStartHandler, Handler, is_generator, may_be_async
+from .handler import ATTEMPT, CannotStartHandler, Handler, NotStarted, is_generator, may_be_async
 from .in_flight import Work
 from .real_time import monotonic_s
-from .starts import NotStarted, Starts
+from .starts import Starts
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,13 +23,6 @@ Returns False if the call has to wait, and raises NotStarted if it must not star
 """
 
 
-class NotStarted(Exception):
-    """A record's call was refused at the last moment, for example because of a pause or a stop.
-
-    `Work.began_s` is then 0, which tells the dispatcher that the handler was not called.
-    """
-
-
 class Starts:
     """Makes a task or thread wait, just before it calls the handler, until that is allowed."""
 

@@ -9,11 +9,11 @@ import pytest
 
 from minikafka import ConsumerRecord, Processes, Tasks, Threads
 from minikafka.client.work import starts
-from minikafka.client.work.handler import HandlerDied
+from minikafka.client.work.handler import HandlerDied, NotStarted
 from minikafka.client.work.handler_process import HandlerProcess
 from minikafka.client.work.in_flight import Work
 from minikafka.client.work.runners import make_runner
-from minikafka.client.work.starts import NotStarted, Starts
+from minikafka.client.work.starts import Starts
 from minikafka.tests.client.worker_handlers import misbehave, note_later
 
 from ...waiting import until
