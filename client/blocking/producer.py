@@ -2,13 +2,7 @@
 
 import contextlib
 import functools
-from collections.abc import (
-    Callable,
-    Coroutine,
-    Generator,
-    Iterable,
-    Mapping,
-)
+from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping
 from concurrent.futures import Future
 from datetime import datetime
 from typing import Any, Concatenate, Self

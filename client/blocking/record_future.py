@@ -10,9 +10,7 @@ import contextvars
 import functools
 import threading
 import weakref
-from collections.abc import (
-    Callable,
-)
+from collections.abc import Callable
 from concurrent.futures import Future, InvalidStateError
 from typing import Final, Self
 
@@ -34,7 +32,7 @@ class RecordFuture(Future[RecordMetadata]):
     ) -> None:
         super().__init__()
         self._background = background
-        self._batch: BatchDelivery | None = None
+        self._delivery: Delivery | None = None
         self._log_error = log_error
         self._context = contextvars.copy_context()
         """The context variables of the sender, for callbacks and logging."""
@@ -43,7 +41,7 @@ class RecordFuture(Future[RecordMetadata]):
     def follow(self, delivery: Delivery) -> Self:
         """In the loop: arrange to get the result of this delivery."""
         batch, index = place_of(delivery)
-        self._batch = batch
+        self._delivery = delivery
         if not isinstance(futures := batch.on_done, _BatchFutures):
             futures = batch.on_done = _BatchFutures()
             if batch.is_done:
@@ -84,8 +82,11 @@ class RecordFuture(Future[RecordMetadata]):
 
     def _note_wait(self) -> None:
         """In the loop, which has appended a posted record by now."""
-        if self._batch is not None:
-            self._batch.note_wait()
+        if self._delivery is not None:
+            # The garbage collector clears weak references before a `__del__` that may wait here.
+            self.follow(self._delivery)
+            batch, _ = place_of(self._delivery)
+            batch.note_wait()
 
     def copy_result(self, batch: BatchDelivery, index: int) -> None:
         """Complete the future, or try again later if the program keeps a lock that this needs.
@@ -101,7 +102,7 @@ class RecordFuture(Future[RecordMetadata]):
             return
         try:
             locked.discard(self)
-            self._batch = None
+            self._delivery = None
             if batch.error is None:
                 self._context.run(self.set_result, batch.metadata(index))
             else:

@@ -4,11 +4,7 @@ import functools
 import sys
 import threading
 import weakref
-from collections.abc import (
-    Iterable,
-    Iterator,
-    Mapping,
-)
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
 from typing import Any, Self
 

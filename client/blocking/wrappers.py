@@ -1,12 +1,7 @@
 """Converts the methods of the asyncio clients to methods that block."""
 
 import functools
-from collections.abc import (
-    AsyncGenerator,
-    Callable,
-    Coroutine,
-    Iterator,
-)
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
 from ..errors import ClientNotRunning, KafkaError

@@ -10,6 +10,8 @@ from minikafka import KafkaTimeout, NewTopic
 from minikafka.protocol.errors import MessageTooLarge
 from minikafka.sync import AdminClient, Producer
 
+from ...waiting import DEADLINE_S
+
 
 @pytest.fixture
 def producer(shared_broker):
@@ -75,3 +77,17 @@ def test_send_many_completes_the_futures_of_batches_that_finish_before_it_return
         futures = [producer.send("futures-many", b"v", partition=0)]
         futures += producer.send_many("futures-many", [bytes(100)] * 30, partition=0)
     assert [each.result(0).offset for each in futures] == list(range(31))
+
+
+def test_a_finalizer_in_a_reference_cycle_can_wait_for_its_future(producer):
+    class Owner:
+        def __del__(self):
+            futures.append(self.future)
+
+    futures, owner = [], Owner()
+    owner.itself, owner.future = owner, producer.send("futures", b"v")
+    producer.partitions_for("futures")
+    del owner
+    gc.collect()
+    producer.flush()
+    assert futures[0].result(DEADLINE_S).topic == "futures"
