@@ -133,10 +133,10 @@ class Run:
     def change_leader(self, name: TopicPartition) -> None:
         self.replicas[name].reverse()
         self.admin.alter_partition_reassignments({name: self.replicas[name]})
-        is_elected = False
-        while not is_elected:
+        while True:
             with contextlib.suppress(KafkaError):  # The replica may not be in sync yet.
-                is_elected = bool(self.admin.elect_leaders(PREFERRED, [name]))
+                self.admin.elect_leaders(PREFERRED, [name])
+                break
         self.write(name, self.random.randint(1, 40))
 
     def run(self, count: int) -> None:
