@@ -49,6 +49,8 @@ class Voters(World):
         "1, 5, time_out A, ask A B, time_out A, ask A C, time_out B, ask B D, ask B E",
         # A request from an epoch in which the voter no longer knows its vote.
         "1, 3, time_out A, ask A B, time_out C, time_out B, ask A B, ask C A",
+        # A response of None that arrives when the follower has left the leader's epoch.
+        "2, 3, time_out A, ask A B, time_out B, ask B A, fetch A B delayed, time_out A,deliver A B",
         # A refusal that arrives again when the follower has another record at that offset.
         "3, 3, time_out A, ask A B, time_out B, ask B C, fetch A B, fetch A B, fetch A B,"
         "deliver A B oldest",

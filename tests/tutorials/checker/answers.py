@@ -54,6 +54,14 @@ MISTAKES: dict[str, tuple] = {
     "compares-last-epochs": (9, 3, DIVERGES, "end and request.position[0] != me.disk.epoch"),
     "sends-the-whole-log": (9, 2, "log[end:]", "log"),
     "takes-old-answer": (9, 2, "response.epoch < me.disk.epoch or ", ""),
+    "deletes-for-an-old-leader": (
+        *(9, 2, "response.epoch < me.disk.epoch or ", ""),
+        *("    else:", "    elif response.epoch == me.disk.epoch:"),
+    ),
+    "appends-for-an-old-leader": (
+        *(9, 2, "response.epoch < me.disk.epoch"),
+        "(response.epoch < me.disk.epoch and response.records is None)",
+    ),
     "appends-twice": (9, 2, f" or {IS_STALE}", ""),
     "never-truncates": (9, 2, "me.disk.log.pop()", "pass"),
     "compares-only-the-end": (9, 3, IS_STALE, "response.position.end != len(me.disk.log)"),

@@ -31,6 +31,7 @@ def story_of(chapter: int, source: str | bytes, last_failure: str = "") -> Story
 
 @pytest.mark.long_except(
     "vote-*",
+    "deletes-for-*",
     "never-[vec]*",
     "commits-old-*",
     "joins-at-old-*",
