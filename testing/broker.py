@@ -266,7 +266,7 @@ class Broker(ControlledKafka):
     def wait(self) -> int:
         """Wait until the process exits, and return its `exit_status`; 0 without a process.
 
-        A process that does not exit within STOP_TIMEOUT_S is killed.
+        A process that does not exit within STOP_TIMEOUT_S is killed. Ctrl-C kills it at once.
         """
         with self._exit_lock:  # After a thread that also waits, `exit_status` is known.
             process, self._process = self._process, None
@@ -276,10 +276,12 @@ class Broker(ControlledKafka):
             if process is None:
                 return 0
             with process, _killed_after(process, STOP_TIMEOUT_S):
-                if isinstance(process, ForkedProcess):
-                    self.exit_status = process.wait(2 * STOP_TIMEOUT_S)
-                else:  # With a timeout it would call `time.sleep`, which a test may have replaced.
-                    self.exit_status = process.wait()
+                try:
+                    self.exit_status = _wait_for_exit(process)
+                except KeyboardInterrupt:
+                    process.kill()  # The next start needs its port and its data directory.
+                    self.exit_status = _wait_for_exit(process)
+                    raise
                 if self._log_reader is not None:
                     self._log_reader.join()
             return self.exit_status
@@ -369,6 +371,13 @@ class Broker(ControlledKafka):
             return "its log lines in the terminal show the reason"
         tail = self.log[-LOG_TAIL_CHARACTERS:].strip()
         return tail or f"it logged nothing within {START_TIMEOUT_S:.0f} s"
+
+
+def _wait_for_exit(process: subprocess.Popen[str] | ForkedProcess) -> int:
+    if isinstance(process, ForkedProcess):
+        return process.wait(2 * STOP_TIMEOUT_S)
+    # With a timeout it would call `time.sleep`, which a test may have replaced.
+    return process.wait()
 
 
 @contextlib.contextmanager

@@ -1,12 +1,14 @@
 """A broker's process: started, suspended, ended, and never left behind."""
 
 import os
+import select
 import signal
 import subprocess
 import sys
 import threading
 from contextlib import closing
-from unittest.mock import Mock, patch
+from itertools import chain, repeat
+from unittest.mock import DEFAULT, Mock, patch
 
 import pytest
 
@@ -29,6 +31,21 @@ def test_a_broker_keeps_its_port_and_its_temporary_data_until_it_is_closed():
         assert broker.stop() == 0
         assert data_dir.exists()
     assert not data_dir.exists()
+
+
+def test_a_broker_starts_again_after_an_interrupted_wait():
+    with Broker() as broker:
+        broker.pause()  # Like a long shutdown, this keeps the port and the data directory.
+        with (
+            patch(
+                "select.poll",
+                wraps=select.poll,
+                side_effect=chain([KeyboardInterrupt], repeat(DEFAULT)),
+            ),
+            pytest.raises(KeyboardInterrupt),
+        ):
+            broker.wait()
+        assert broker.start().is_ready
 
 
 def test_a_paused_broker_does_not_respond_until_it_is_resumed():
