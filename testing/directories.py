@@ -53,12 +53,18 @@ def process_directory() -> Path:
 
 @functools.cache
 def _new_process_directory() -> Path:
-    """Create and lock a directory, and remove those of dead processes."""
-    parent = location()
-    for abandoned in parent.glob(f"{PREFIX}*"):
+    return locked_directory(location(), PREFIX)
+
+
+def locked_directory(parent: Path, prefix: str) -> Path:
+    """Create a directory that is locked while this process runs, and removed when it exits.
+
+    First remove the directories with this prefix that killed processes have left in `parent`.
+    """
+    for abandoned in parent.glob(f"{prefix}*"):
         _remove_if_abandoned(abandoned)
     while True:
-        directory = Path(tempfile.mkdtemp(prefix=PREFIX, dir=parent))
+        directory = Path(tempfile.mkdtemp(prefix=prefix, dir=parent))
         with contextlib.suppress(FileNotFoundError):
             _lock(directory, fcntl.LOCK_EX)
             if directory.exists():  # Another process may have removed it before it was locked.

@@ -11,6 +11,7 @@ from typing import Final
 
 from ..checker.files import FILES
 from ..checker.process import check_rules
+from ..directories import course_directory
 from ..stages import RUNS_FROM
 from . import functions, groups, one_broker, replication
 from .missing import claim
@@ -33,7 +34,7 @@ def check(chapter: int, file: Path) -> Iterator[str]:
         yield from functions.check_functions(chapter, file.resolve())
         return
     with (
-        tempfile.TemporaryDirectory() as directory,
+        tempfile.TemporaryDirectory(dir=course_directory()) as directory,
         ReaderBroker(file.resolve(), Path(directory)) as broker,
     ):
         for number in range(RUNS_FROM, chapter + 1):

@@ -25,6 +25,7 @@ from typing import Any, Final
 from ...protocol.batch import read_header, validate_batch
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record, build_batch, iterate
+from ..directories import course_directory
 from .disk import FLUSH_HINT, cut_power, note_flushes
 from .missing import Missing, claim, expect
 
@@ -61,7 +62,7 @@ def _results(chapter: int, file: Path) -> Iterator[list[str]]:
     """Yield what the child process reports."""
     command = [sys.executable, "-P", "-m", __name__, str(chapter), str(file)]
     with (
-        tempfile.TemporaryDirectory() as directory,
+        tempfile.TemporaryDirectory(dir=course_directory()) as directory,
         subprocess.Popen(
             command,
             cwd=directory,

@@ -105,7 +105,11 @@ class ReaderBroker:
         self._output = ""
 
     def __enter__(self) -> Self:
-        self.start()
+        try:
+            self.start()
+        except BaseException:  # Also Ctrl-C.
+            self.kill()
+            raise
         return self
 
     def __exit__(self, *error: object) -> None:
