@@ -25,6 +25,10 @@ collection of records, here `orders`:
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     from minikafka.tutorials.classroom import Broker, run_worker, wait_for_assignment
     from minikafka.tutorials.pictures import show_hierarchy, show_lag, show_overview
     from minikafka.tutorials.workshop import check
@@ -59,10 +63,11 @@ can run a cell as often as you like.
 from minikafka import KafkaError, NewTopic, TopicPartition
 from minikafka.sync import AdminClient, Consumer, Producer
 
-servers = Broker().bootstrap_servers  # the address of a new broker
-admin = AdminClient(bootstrap_servers=servers).start()
-producer = Producer(bootstrap_servers=servers).start()
-numbers = count(1)
+if "producer" not in globals():  # a second run of this cell keeps the broker and its topics
+    numbers = count(1)
+    servers = Broker().bootstrap_servers  # the address of a new broker
+    admin = AdminClient(bootstrap_servers=servers).start()
+    producer = Producer(bootstrap_servers=servers).start()
 
 
 def new_topic(partitions):
@@ -87,13 +92,13 @@ def send_mail(order):
 
 
 orders = [b"apples", b"figs", b"pears"]
-mail_topic = new_topic(partitions=1)
 
 began = time.monotonic()
 for order in orders:
     send_mail(order)
 print(f"with e-mails, the shop needs {time.monotonic() - began:.2f} s")
 
+mail_topic = new_topic(partitions=1)
 began = time.monotonic()
 for order in orders:
     producer.send_and_wait(mail_topic, order)  # returns when the broker has stored the record
@@ -112,7 +117,7 @@ data as JSON, Avro or Protobuf. A consumer reads the records whenever it is read
 # %%
 with Consumer(mail_topic, bootstrap_servers=servers, auto_offset_reset="earliest") as consumer:
     for _ in orders:
-        record = consumer.getone()
+        record = consumer.getone(timeout_ms=10_000)
         print(f"offset {record.offset}: {record.value}")
 
 # %% [markdown]

@@ -12,6 +12,10 @@ You need to know Python, but not Kafka. If you have never used a broker, begin w
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import confluent_kafka
     import matplotlib.pyplot as plt
 

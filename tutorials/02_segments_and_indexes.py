@@ -15,6 +15,10 @@ into several files, and how it deletes old records.
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import kafka
     import matplotlib.pyplot as plt
 
@@ -24,6 +28,7 @@ try:
         begin_chapter,
         check,
         check_chapter,
+        disk_directory,
         load_my_broker,
         use_solution,
     )
@@ -31,11 +36,9 @@ except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
 import struct
-import tempfile
 import time
 from bisect import bisect_right
 from io import BytesIO
-from pathlib import Path
 
 show_system("segments")
 
@@ -201,8 +204,7 @@ broker does after a crash:
 
 # %%
 my_broker = load_my_broker()
-home = tempfile.TemporaryDirectory()
-path = Path(home.name) / "fruit.log"
+path = disk_directory() / "fruit.log"
 
 log = my_broker.Log(path)
 for body in (b"apples", b"fig", b"blackcurrants"):
@@ -242,8 +244,13 @@ def segments():
     return [path for path in broker.files("orders-0") if path.suffix == ".log"]
 
 
-for path in segments():
-    print(f"{path.stat().st_size:9,} {path.name}")
+def sizes():
+    return {path: path.stat().st_size for path in segments()}
+
+
+written = sizes()
+for path, size in written.items():
+    print(f"{size:9,} {path.name}")
 
 # %% [markdown]
 """
@@ -296,12 +303,11 @@ from minikafka import ConfigChange, ConfigResource
 from minikafka.sync import AdminClient
 
 
-def draw_segments(axes, title):
-    files = segments()
+def draw_segments(axes, files, title):
     firsts = [int(path.stem) for path in files]
     for path, first, end in zip(files, firsts, [*firsts[1:], 6_000], strict=True):
-        color = GREEN if path == files[-1] else BLUE
-        height = path.stat().st_size / 1024
+        color = GREEN if first == firsts[-1] else BLUE
+        height = files[path] / 1024
         axes.bar(first, height, width=end - first, align="edge", color=color, edgecolor="white")
         axes.text(first + 40, 4, f"from {first}", color="white", fontsize=9)
     axes.set(xlim=(-100, 6_100), xlabel="offset", ylabel="KiB")
@@ -309,7 +315,7 @@ def draw_segments(axes, title):
 
 
 figure, (before, after) = plt.subplots(2, 1, figsize=(9, 4), sharex=True, layout="constrained")
-draw_segments(before, "before; the active segment is green")
+draw_segments(before, written, "before; the active segment is green")
 with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
     change = ConfigChange("retention.bytes", "150000")
     admin.incremental_alter_configs({ConfigResource.topic("orders"): [change]})
@@ -317,7 +323,7 @@ with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
 deadline = time.monotonic() + 10
 while int(segments()[0].stem) == 0 and time.monotonic() < deadline:
     time.sleep(0.1)
-draw_segments(after, "after retention.bytes=150000")
+draw_segments(after, sizes(), "after retention.bytes=150000")
 
 # %% [markdown]
 """
@@ -388,6 +394,7 @@ acknowledged records still there after the restart?
 """
 
 # %%
+broker.start()  # in case this cell was interrupted
 broker.kill()
 path = segments()[-1]
 complete = path.read_bytes()

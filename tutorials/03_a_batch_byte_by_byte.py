@@ -13,6 +13,10 @@ this is one reason why it is fast.
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import confluent_kafka
     import matplotlib.pyplot as plt
 
@@ -22,6 +26,7 @@ try:
         begin_chapter,
         check,
         check_chapter,
+        disk_directory,
         load_my_broker,
         use_solution,
     )
@@ -32,8 +37,6 @@ import json
 import struct
 import subprocess
 import sys
-import tempfile
-from pathlib import Path
 
 show_system("batch")
 
@@ -311,8 +314,7 @@ terminal, type `minikafka log dump --records FILE`.
 """
 
 # %%
-home = tempfile.TemporaryDirectory()
-path = Path(home.name) / "orders-0" / "00000000000000000000.log"
+path = disk_directory() / "orders-0" / "00000000000000000000.log"
 log = my_broker.Log(path)
 log.append(my_broker.encode_batch(ORDERS))
 log.append(my_broker.encode_batch([(b"bob", b"figs")]))
@@ -342,7 +344,8 @@ def bytes_per_record(codec, batch_size, count=300):
     log = broker.data_dir / f"{topic}-0" / f"{0:020}.log"
     size_before = log.stat().st_size if log.exists() else 0
     options = {"compression.type": codec, "batch.num.messages": batch_size, "linger.ms": 50}
-    producer = confluent_kafka.Producer({"bootstrap.servers": broker.bootstrap_servers, **options})
+    options |= {"bootstrap.servers": broker.bootstrap_servers, "log_level": 0}
+    producer = confluent_kafka.Producer(options)
     for number in range(count):
         producer.produce(topic, order(number), partition=0)
     producer.flush(20)

@@ -11,6 +11,10 @@ sends a request, and the broker sends a response. You first do this by hand, wit
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     from confluent_kafka.admin import AdminClient
 
     from minikafka.tutorials.classroom import Broker

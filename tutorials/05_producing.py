@@ -11,6 +11,10 @@ lost, and then the producer has to guess.
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import confluent_kafka
     import matplotlib.pyplot as plt
 

@@ -11,6 +11,10 @@ each consumer only remembers the offset at which it continues.
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import confluent_kafka
     import matplotlib.pyplot as plt
 
@@ -29,6 +33,7 @@ except ImportError as error:
 import random
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 show_system("consumers")
 
@@ -88,13 +93,14 @@ def append_slowly(count):
 def measure(pause_s, max_wait_s, count=20):
     """Return the mean delay in ms, and the number of requests per second."""
     offset, delays, requests, began = len(log), [], 0, time.monotonic()
-    threading.Thread(target=append_slowly, args=(count,)).start()
-    while len(delays) < count:
-        records = fetch(offset, max_wait_s)
-        requests += 1
-        offset += len(records)
-        delays += [(time.monotonic() - record) * 1000 for record in records]
-        time.sleep(pause_s)
+    with ThreadPoolExecutor() as threads:  # waits for its thread, also after an interrupt
+        threads.submit(append_slowly, count)
+        while len(delays) < count:
+            records = fetch(offset, max_wait_s)
+            requests += 1
+            offset += len(records)
+            delays += [(time.monotonic() - record) * 1000 for record in records]
+            time.sleep(pause_s)
     return sum(delays) / count, requests / (time.monotonic() - began)
 
 

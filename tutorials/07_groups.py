@@ -13,6 +13,10 @@ and to distribute the work among its members.
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import confluent_kafka
 
     from minikafka.tutorials.classroom import Broker, live_picture
@@ -362,18 +366,17 @@ of its own, so that we can kill one. They use a session timeout of 2 s. The code
 """
 
 # %%
-group = GroupMembers(broker.bootstrap_servers, "orders")
-for member in ("ann", "ben", "cat"):
-    group.start(member)
-    print(f"{member} starts, {group.wait()}")
+with GroupMembers(broker.bootstrap_servers, "orders") as group:
+    for member in ("ann", "ben", "cat"):
+        group.start(member)
+        print(f"{member} starts, {group.wait()}")
 
-time.sleep(1)
-reader = next(member for member, partitions in group.partitions.items() if partitions)
-group.kill(reader)
-print(f"{reader} is killed, {group.wait()}")
+    time.sleep(1)
+    reader = next(member for member, partitions in group.partitions.items() if partitions)
+    group.kill(reader)
+    print(f"{reader} is killed, {group.wait()}")
 
-picture = group.picture()
-group.close()
+    picture = group.picture()
 picture
 
 # %% [markdown]

@@ -13,6 +13,10 @@ Then you watch it lose records in three ways, and you prevent each of them as Ka
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import confluent_kafka
     import matplotlib.pyplot as plt
 
@@ -550,6 +554,7 @@ three brokers take half a second longer:
 """
 
 # %%
+cluster.recover()  # an interrupted cell may have left a broker dead
 with cluster.faults.slow_fsync(500):
     for acks in ("all", 1):
         print(f"acks={acks}: acknowledged after {write_one(producers[acks]):.0f} ms")
@@ -583,6 +588,7 @@ def wait_until_in_sync(count):
         time.sleep(0.1)
 
 
+cluster.recover()
 wait_until_in_sync(3)
 victim = next(broker for broker in partition().replicas if broker != partition().leader)
 moments, latencies, killed_at, began = [], [], None, time.monotonic()

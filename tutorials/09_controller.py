@@ -24,6 +24,10 @@ in which they fail. Allow two to three hours. You do not need your broker of cha
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import matplotlib.pyplot as plt
 
     from minikafka.tutorials.classroom import GREEN, GREY, ORANGE

@@ -13,6 +13,10 @@ of the mistakes that it finds. Allow two hours.
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import confluent_kafka
     import matplotlib.pyplot as plt
 
@@ -32,6 +36,7 @@ try:
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
+import asyncio
 import time
 
 show_system("failover")
@@ -354,6 +359,7 @@ with AdminClient(bootstrap_servers=brokers.bootstrap_servers) as admin:
 view = BlockingCluster(bootstrap_servers=brokers.bootstrap_servers)
 view.start()
 sent = 0  # records written to the topic so far
+is_finished = False  # whether the experiment below has run to its end
 
 
 def controller():
@@ -384,6 +390,7 @@ kill the controller.
 """
 
 # %%
+brokers.recover()  # an interrupted run of this cell may have left a broker dead
 producer = confluent_kafka.Producer(
     {
         "bootstrap.servers": brokers.bootstrap_servers,
@@ -393,7 +400,7 @@ producer = confluent_kafka.Producer(
     }
 )
 acknowledged = []  # (time, partition, value)
-marks, started, first = [], time.monotonic(), sent
+marks, started, first, is_finished = [], time.monotonic(), sent, False
 
 
 def on_delivery(error, message):
@@ -402,7 +409,7 @@ def on_delivery(error, message):
         acknowledged.append((moment, message.partition(), int(message.value())))
 
 
-def write_until(condition, timeout_s=20.0):
+async def write_until(condition, timeout_s=20.0):
     """Write until the condition is true, and for one more second."""
     global sent
     began, since = time.monotonic(), None
@@ -410,6 +417,7 @@ def write_until(condition, timeout_s=20.0):
         producer.produce("orders", b"%d" % sent, partition=sent % 3, on_delivery=on_delivery)
         sent += 1
         producer.poll(0.005)
+        await asyncio.sleep(0)  # Jupyter can interrupt this cell only at an await
         if since is None and (condition() or time.monotonic() - began > timeout_s):
             since = time.monotonic()
 
@@ -447,19 +455,20 @@ def restart(node_id):
 
 
 sent_at_kill = sent
-write_until(all_partitions_continue)
+await write_until(lambda: all_partitions_continue() and all_in_sync())
 await draw("before the failures")
 candidates = [each for each in [*leaders(), *brokers.brokers] if each != controller()]
 victim = kill(candidates[0], "a leader")
-write_until(all_partitions_continue)
+await write_until(all_partitions_continue)
 await draw(f"broker {victim} is dead, and the other replicas lead its partitions")
 restart(victim)
-write_until(all_in_sync)
+await write_until(all_in_sync)
 victim = kill(controller(), "the controller")
-write_until(all_partitions_continue)
+await write_until(all_partitions_continue)
 restart(victim)
 brokers.brokers[victim].wait_until_ready()
 print("not delivered:", producer.flush(15), " controller now:", controller())
+is_finished = True
 
 # %% [markdown]
 """
@@ -518,11 +527,13 @@ Read all records and compare them with the acknowledgements:
 """
 
 # %%
+assert is_finished, "first run the cell that kills the brokers to its end"
 consumer = confluent_kafka.Consumer(
     {
         "bootstrap.servers": brokers.bootstrap_servers,
         "group.id": "unused",
         "enable.auto.commit": False,
+        "log_level": 0,
     }
 )
 partitions = [confluent_kafka.TopicPartition("orders", index, 0) for index in range(3)]

@@ -9,6 +9,10 @@ loses none. You also know how many threads its workers need. You only need
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import matplotlib.pyplot as plt
 
     from minikafka.tutorials.classroom import BLUE, GREY, Broker
@@ -39,10 +43,9 @@ client waits for at most 0.7 s. `tutorials/labs/load_levelling.py::Run` tries tw
 # %%
 plan, curves = Plan(rate=200, seconds=2, timeout_s=0.7, work_ms=20), {}
 for mode in ("direct", "queued"):
-    broker = Broker()
-    run = Run(plan, mode, broker.bootstrap_servers, disk_directory(), lambda *_: None)
-    report = await run.measure()  # a notebook can await without an async function
-    broker.close()
+    with Broker() as broker:
+        run = Run(plan, mode, broker.bootstrap_servers, disk_directory(), lambda *_: None)
+        report = await run.measure()  # a notebook can await without an async function
     counts, curves[mode] = report.account, report.curves
     print(f"{mode}: {counts.sent} requests, {counts.answered} answered, {counts.lost} lost")
 

@@ -12,6 +12,10 @@ at what is left in the log, and see how a transaction repairs it.
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import confluent_kafka
     import sqlalchemy
 
@@ -34,10 +38,6 @@ from minikafka.sync import AdminClient, Producer
 
 ALICE, BOB = 0, 1  # each has a partition
 
-broker = Broker()
-admin = AdminClient(bootstrap_servers=broker.bootstrap_servers)
-admin.start()
-admin.create_topics([NewTopic("accounts", 2, 1)])
 show_system("transactions")
 
 # %% [markdown]
@@ -49,6 +49,11 @@ choose. It stays the same when the program restarts.
 """
 
 # %%
+broker = Broker()
+admin = AdminClient(bootstrap_servers=broker.bootstrap_servers)
+admin.start()
+admin.create_topics([NewTopic("accounts", 2, 1)])
+
 producer = Producer(bootstrap_servers=broker.bootstrap_servers, transactional_id="transfers")
 with producer, producer.transaction():
     producer.send("accounts", b"-10", partition=ALICE)
@@ -103,15 +108,24 @@ with Producer(
         with producer.transaction():
             producer.send_and_wait("accounts", b"-10", partition=0)
             print("Alice has paid", flush=True)
-            input()  # the pause
+            sys.stdin.read()  # the pause
             producer.send_and_wait("accounts", b"+10", partition=1)
         print("Bob has the money")
     except ProducerFenced as error:
         print("refused:", error)
 """
 
+if earlier := globals().get("paused"):  # from an earlier run of this cell
+    earlier.kill()
+    earlier.wait()
 command = [sys.executable, "-c", TRANSFER, broker.bootstrap_servers]
-paused = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+paused = subprocess.Popen(
+    command,
+    stdin=subprocess.PIPE,
+    stdout=subprocess.PIPE,
+    text=True,
+    process_group=0,  # interrupting a cell must not end this process
+)
 atexit.register(paused.kill)
 print(paused.stdout.readline().strip())
 
@@ -274,8 +288,8 @@ The paused producer still believes that its transaction is open. Such a producer
 """
 
 # %%
-if paused.poll() is None:
-    print(paused.communicate("continue\n")[0].strip())
+paused.stdin.close()  # ends the pause
+print(paused.stdout.read(), end="")
 print("read_committed:", balances("read_committed"))
 
 # %% [markdown]
@@ -330,11 +344,14 @@ transaction. Then the result and the offset are committed together, or neither i
 # %%
 from minikafka import Consumer, ProducerRecord, Worker
 
+messages = f"messages-{time.time_ns()}"  # a new topic for each run
+count = len(broker.records("accounts", isolation_level="read_committed"))
+
 
 def message_for(record):
     """Return the message that the bank sends for a record."""
     name = "Alice" if record.partition == ALICE else "Bob"
-    return ProducerRecord("messages", f"{name}: {int(record.value):+} euros".encode())
+    return ProducerRecord(messages, f"{name}: {int(record.value):+} euros".encode())
 
 
 consumer = Consumer(
@@ -345,15 +362,15 @@ consumer = Consumer(
     isolation_level="read_committed",
 )
 async with Worker(consumer, message_for, exactly_once=True) as worker:
-    await worker.run(until=lambda statistics: statistics.done >= 3)
+    await worker.run(until=lambda statistics: statistics.done >= count)
 
 async with Consumer(
-    "messages",
+    messages,
     bootstrap_servers=broker.bootstrap_servers,
     auto_offset_reset="earliest",
     isolation_level="read_committed",
 ) as reader:
-    for _ in range(3):
+    for _ in range(count):
         print((await reader.getone(timeout_ms=10_000)).value.decode())
 
 # %% [markdown]
@@ -409,7 +426,7 @@ shop.tables.create_all(shop.engine)
 
 
 def run_shop(call):
-    subprocess.run([sys.executable, "-c", f"import shop; shop.{call}"], cwd=folder)
+    subprocess.run([sys.executable, "-c", f"import shop; shop.{call}"], cwd=folder, process_group=0)
     with shop.engine.connect() as connection:
         orders = connection.scalars(shop.orders.select()).all()
         rows = connection.execute(shop.outbox.table.select()).all()

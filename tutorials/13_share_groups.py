@@ -12,6 +12,10 @@ this chapter you try it with two kinds of group, and find out what the faster on
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     from minikafka.tutorials.classroom import BLUE, GREEN, GREY, RED, Broker
     from minikafka.tutorials.pictures import (
         Bar,

@@ -9,17 +9,20 @@ A cluster runs for years. In that time it needs more machines and new versions, 
 out. In this chapter you do an operator's work on real nodes. After each step, you look for every
 record that was acknowledged.
 
-You need replication (chapter 8) and failover (chapter 10). We begin with three brokers, and a topic
-with three replicas of each partition:
+You need replication (chapter 8) and failover (chapter 10).
 """
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     import matplotlib.pyplot as plt
     import prometheus_client
 
     from minikafka.tutorials.classroom import BLUE, ORANGE, BrokerCluster
-    from minikafka.tutorials.operating import Load, metric, run_command, wait_until
+    from minikafka.tutorials.operating import Load, metric, recover, run_command, wait_until
     from minikafka.tutorials.workshop import check
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -30,17 +33,11 @@ from contextlib import suppress
 from minikafka import NewTopic, TopicPartition
 from minikafka.sync import AdminClient
 
-cluster = BrokerCluster(
-    "-c", "log.verify.interval.ms=1000", "-c", "offsets.topic.num.partitions=4", has_metrics=True
-)
-admin = AdminClient(bootstrap_servers=cluster.bootstrap_servers)
-admin.start()
-admin.create_topics([NewTopic("orders", 4, 3, {"min.insync.replicas": "2"})])
-load = Load(cluster, "orders")
-
 # %% [markdown]
 """
 ## Add a broker
+
+We begin with three brokers, and a topic with three replicas of each partition.
 
 Inside `with load:`, a producer keeps writing orders with `acks=all`. Start a fourth broker under
 this load. On a machine of its own, you would run `minikafka serve --node-id 4 --join HOST:PORT`,
@@ -49,6 +46,15 @@ with the controller address of one of the first three.
 
 
 # %%
+cluster = BrokerCluster(
+    "-c", "log.verify.interval.ms=1000", "-c", "offsets.topic.num.partitions=4", has_metrics=True
+)
+admin = AdminClient(bootstrap_servers=cluster.bootstrap_servers)
+admin.start()
+admin.create_topics([NewTopic("orders", 4, 3, {"min.insync.replicas": "2"})])
+load = Load(cluster, "orders")
+
+
 def partitions(topic="orders"):
     return admin.describe_topics([topic])[0].partitions
 
@@ -61,8 +67,7 @@ def print_replicas():
 
 
 with load:
-    if 4 not in cluster.brokers:
-        cluster.join()
+    cluster.join()
 print_replicas()
 
 # %% [markdown]
@@ -101,6 +106,7 @@ stop the next one too early, a partition can be left with one in-sync replica, a
 """
 
 # %%
+recover(cluster)  # an interrupted cell may have left a broker down
 began, restarts = time.monotonic(), {}
 with load:
     for node, broker in cluster.brokers.items():
@@ -136,6 +142,7 @@ Change one bit in the file of a leader, so that `order` becomes `Order`:
 """
 
 # %%
+recover(cluster)
 leader = cluster.brokers[partitions()[0].leader]
 file = min((leader.data_dir / "orders-0").glob("*.log"))
 position, logged = file.read_bytes().index(b"order"), len(leader.log)
@@ -191,6 +198,7 @@ def alerts():
     return {name: metric(cluster, full_name) for name, full_name in ALERTS.items()}
 
 
+recover(cluster)
 if "clicks" not in admin.list_topics():
     admin.create_topics([NewTopic("clicks", replica_assignments={0: [4]})])
 ends = {TopicPartition("orders", r.partition): r.offset + 1 for r in cluster.records("orders")}

@@ -13,6 +13,10 @@ a Schema Registry prevent it.
 
 # %%
 try:
+    from minikafka.tutorials.kernel import set_up_kernel
+
+    set_up_kernel()
+
     from confluent_kafka.schema_registry import Schema, SchemaRegistryClient, SchemaRegistryError
     from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
     from confluent_kafka.serialization import MessageField, SerializationContext
@@ -28,10 +32,11 @@ import json
 
 from minikafka.testing import Registry
 
-broker = Broker()
-registry = Registry(broker).start()  # in a terminal: minikafka serve --registry
-atexit.register(registry.close)
-schemas = SchemaRegistryClient({"url": registry.url})
+if "schemas" not in globals():  # a second run of this cell keeps the records and the schemas
+    broker = Broker()
+    registry = Registry(broker).start()  # in a terminal: minikafka serve --registry
+    atexit.register(registry.close)
+    schemas = SchemaRegistryClient({"url": registry.url})
 
 # %% [markdown]
 """

@@ -7,6 +7,8 @@ checks        tests a reader's broker
 checker       searches for mistakes in a reader's voter and in-sync rules
 language      translates their stories and hints
 workshop      what readers do in a chapter: continue their broker, check it, solve exercises
+kernel        lets readers interrupt a cell and run it again
+directories   temporary directories, which are removed even after a kernel's crash
 course_copy   copies the notebooks into a reader's folder
 exercises     tests of their solutions
 classroom     brokers, workers and colours for the notebooks

@@ -19,10 +19,10 @@ import asyncio
 import atexit
 import logging
 from collections.abc import Mapping
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cache
 from pathlib import Path
-from typing import Final
+from typing import ClassVar, Final
 
 from ..client.work.runners import Threads
 from ..hosting.side_server import CannotServe
@@ -33,7 +33,7 @@ from ..testing.broker import Broker as BrokerProcess
 from ..testing.cluster import Cluster
 from ..ui.listener import Listener
 from ..ui.process import UiProcess
-from .workshop import disk_directory
+from .directories import disk_directory
 
 BLUE: Final = "#1f77b4"
 GREEN: Final = "#2ca02c"
@@ -66,11 +66,17 @@ class Broker(BrokerProcess):
 
 
 class BrokerCluster(Cluster):
-    """A running cluster of three brokers."""
+    """A running cluster of three brokers. It replaces the one from an earlier run of its cell."""
+
+    _latest: ClassVar[dict[tuple[str, ...], Cluster]] = {}
+    """The latest cluster with each set of options."""
 
     def __init__(self, *options: str, has_metrics: bool = False) -> None:
         """Start the brokers; `options` are those of `minikafka serve`."""
+        if earlier := self._latest.get(options):
+            earlier.close()
         super().__init__(*options, data_dir=disk_directory(), has_metrics=has_metrics)
+        self._latest[options] = self
         atexit.register(self.close)
         self.start()
 
@@ -95,14 +101,20 @@ def wait_for_assignment(members: Mapping[str, Consumer], partitions: int) -> dic
 
 def run_worker(queue: Queue, jobs: int) -> None:
     """Run the jobs of a queue one at a time, until this many have succeeded or failed for good."""
+    interrupted = Future[None]()
 
     async def work() -> None:
         async with QueueWorker(queue, concurrency=Threads(1)) as worker:
+            asyncio.wrap_future(interrupted).add_done_callback(lambda _: worker.stop())
             await worker.run(until=lambda counts: counts.done + counts.failed >= jobs)
 
     # A notebook's own thread already runs an event loop.
     with ThreadPoolExecutor(1) as pool:
-        pool.submit(asyncio.run, work()).result()
+        try:
+            pool.submit(asyncio.run, work()).result()
+        except KeyboardInterrupt:
+            interrupted.set_result(None)
+            raise
 
 
 def live_picture(brokers: Broker | BrokerCluster, topic: str, partition: int = 0) -> None:

@@ -14,7 +14,7 @@ import time
 import uuid
 from collections.abc import Callable
 from importlib import import_module
-from typing import Any, Final
+from typing import Any, Final, Self
 
 from .classroom import BLUE, GREEN, GREY, ORANGE, RED
 
@@ -37,6 +37,12 @@ class GroupMembers:
         self._arguments = [bootstrap_servers, f"group-{uuid.uuid4()}", topic]
         self._processes: dict[str, subprocess.Popen[str]] = {}
         self._started_s = time.monotonic()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.close()
 
     def start(self, member: str) -> None:
         """Start a member."""

@@ -3,6 +3,7 @@
 run_command(cluster, "cluster-info")   run a command of `minikafka`, and return its output
 with Load(cluster, "orders"):          write records during the block
 metric(cluster, "kafka_consumergroup_lag")
+recover(cluster)                       undo what an interrupted experiment has left
 wait_until(lambda: broker.is_ready)
 """
 
@@ -17,6 +18,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
 from http.client import HTTPConnection
 from itertools import count
+from pathlib import Path
 from typing import Final, NamedTuple, Self
 
 from ..sync import Producer
@@ -87,6 +89,21 @@ def run_command(cluster: Cluster, command: str) -> str:
     if done.returncode != 0:
         raise RuntimeError(f"`minikafka {command}` failed:\n{done.stdout}{done.stderr}")
     return done.stdout
+
+
+def recover(cluster: Cluster) -> None:
+    """Start the brokers that are down, and wait until all replicas are intact and in sync."""
+    cluster.start()
+    wait_until(lambda: all(_is_intact(each.data_dir) for each in cluster.brokers.values()))
+    run_command(cluster, f"cluster-info --wait {TIMEOUT_S}")
+
+
+def _is_intact(data_dir: Path) -> bool:
+    """Return whether a broker's logs are free of the bit flip that the chapter makes."""
+    try:
+        return not any(b"Order" in each.read_bytes() for each in data_dir.glob("orders-0/*.log"))
+    except FileNotFoundError:  # The broker is replacing the file.
+        return False
 
 
 def metric(cluster: Cluster, name: str) -> int:

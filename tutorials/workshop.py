@@ -20,10 +20,8 @@ import atexit
 import builtins
 import contextlib
 import importlib
-import os
 import shutil
 import signal
-import tempfile
 import threading
 import tokenize
 import traceback
@@ -42,6 +40,7 @@ from .checks.functions import import_file
 from .checks.missing import Missing
 from .checks.programs import ReaderBroker
 from .course_copy import LANGUAGES
+from .directories import disk_directory
 from .exercises.replaced import REPLACED
 from .language import translated, translated_html
 from .stages import (
@@ -58,7 +57,6 @@ from .stages import (
 )
 
 MY_BROKER: Final = Path("my_broker.py")
-DISK: Final = "/var/tmp"
 EXERCISE_LIMIT_S: Final = 10.0
 
 _language = "en"
@@ -71,9 +69,9 @@ def begin_chapter(chapter: int) -> None:
     global _chapter
     _chapter = chapter
     try:
-        _say(prepare(file_of(chapter), chapter))
+        say(prepare(file_of(chapter), chapter))
     except CannotEdit as error:
-        _say(
+        say(
             f"Chapter {chapter} does not fit into {file_of(chapter)}: {error}.\n"
             "Rename the file, and run this cell again: you get one with the earlier chapters."
         )
@@ -104,11 +102,11 @@ def check_chapter(chapter: int) -> None:
     try:
         for claim in run_checks(chapter, file_of(chapter)):
             if claim not in earlier:
-                _say(f"ok  {claim}")
+                say(f"ok  {claim}")
     except Missing as missing:
         _show_failure(missing)
     else:
-        _say(f"Chapter {chapter} is complete.")
+        say(f"Chapter {chapter} is complete.")
 
 
 def _show_failure(missing: Missing) -> None:
@@ -130,15 +128,15 @@ def use_solution(*tasks: str) -> None:
     try:
         copy = _replace(file, reduce(solve, tasks, _read(file) or ""))
     except CannotEdit as error:
-        _say(f"Not yet: {file} stays as it is, because {error}.")
+        say(f"{file} stays as it is, because {error}.")
     else:
-        _say(f"{file} has the solution of {', '.join(tasks)}.{copy}")
+        say(f"{file} has the solution of {', '.join(tasks)}.{copy}")
 
 
 def finish_chapter(chapter: int) -> None:
     """Replace the reader's file by the finished one, and keep a copy of it."""
     text, sentence = finished(file := file_of(chapter), chapter)
-    _say(sentence + _replace(file, text))
+    say(sentence + _replace(file, text))
 
 
 def finished(file: Path, chapter: int) -> tuple[str, str]:
@@ -161,7 +159,8 @@ def use_language(language: str) -> None:
     _language = language
 
 
-def _say(text: str) -> None:
+def say(text: str) -> None:
+    """Print English text in the reader's language."""
     print(translated(text, _language))
 
 
@@ -194,17 +193,6 @@ def load_my_broker() -> Any:
     return import_file(MY_BROKER.resolve(), _chapter)
 
 
-def disk_directory() -> Path:
-    """Return a new directory on disk, which is removed when the kernel exits.
-
-    Readers should see what `fsync` costs, but many systems keep /tmp in memory.
-    """
-    use_default = "TMPDIR" in os.environ or not os.access(DISK, os.W_OK)
-    directory = tempfile.mkdtemp(prefix="minikafka-", dir=None if use_default else DISK)
-    atexit.register(shutil.rmtree, directory, ignore_errors=True)
-    return Path(directory)
-
-
 class MyBroker(ReaderBroker):
     """The reader's broker as a process, with its data in a temporary directory."""
 
@@ -227,7 +215,7 @@ def check(exercise: str, answer: Any) -> None:
     """Print whether the solution of an exercise is right, such as "5.1"; if not, what is wrong."""
     parts = cast(dict[str, Any], answer).values() if isinstance(answer, dict) else answer
     if answer is ... or (isinstance(answer, tuple | dict) and ... in parts):
-        _say("Not yet: replace the dots with your answer.")
+        say("Not yet: replace the dots with your answer.")
         return
     chapter, _, number = exercise.partition(".")
     tests = importlib.import_module(f"{__package__}.exercises.chapter_{chapter.zfill(2)}")
@@ -238,11 +226,11 @@ def check(exercise: str, answer: Any) -> None:
             test: Any = REPLACED[exercise] if is_replaced else getattr(tests, f"exercise_{number}")
             test(answer)
     except Missing as missing:
-        _say(f"Not yet: {missing.summary()}")
+        say(f"Not yet: {missing.summary()}")
     except (Exception, _TimeIsUp) as error:  # noqa: BLE001 (raised by the reader's code)
-        _say(f"Not yet: {_explained(error, answer)}")
+        say(f"Not yet: {_explained(error, answer)}")
     else:
-        _say("Right.")
+        say("Right.")
 
 
 class _TimeIsUp(BaseException):

@@ -10,6 +10,7 @@ python -m tests.tutorials.notebooks --pause 8   wait 8 s before each cell, as a 
 python -m tests.tutorials.notebooks --twice     run each cell twice
 python -m tests.tutorials.notebooks --again     run the cells once more after the exercises
 python -m tests.tutorials.notebooks --finished  start with the files of the finished course
+python -m tests.tutorials.notebooks --interrupt interrupt each long cell, and run it again
 
 Solutions (the Python blocks inside <details>) also run, after their exercise. Their output is not
 stored. `check` has to accept them, and to reject the unfinished code above them. Nor is the output
@@ -28,7 +29,9 @@ from typing import Any, Final
 
 import jupytext
 import nbformat
+from traitlets.config import Config
 
+from minikafka.testing.directories import new_directory
 from minikafka.tutorials.workshop import file_of, finished
 
 Notebook = Any
@@ -43,6 +46,11 @@ CELL_TIMEOUT_S: Final = 120
 SOLUTION: Final = re.compile(r"<details>.*?</details>", re.DOTALL)
 PROGRAM: Final = re.compile(r"```python\n(.*?)```", re.DOTALL)
 UNFINISHED: Final = "Not yet: "
+WRONG_RESULT: Final = re.compile(
+    r"(lost|duplicate[sd]|not delivered)'?: +[1-9]|(is gone|in order): +False"
+    r"|queued: .* [1-9]\d* lost|stays as it is, because"
+)
+"""Output that contradicts the text of its chapter."""
 LOCAL_ADDRESS: Final = re.compile(r"^Open http://127\.0\.0\.1:.*\n?", re.MULTILINE)
 
 
@@ -108,22 +116,29 @@ def with_repetitions(notebook: Notebook) -> Notebook:
 
 
 def second_round(notebook: Notebook) -> list[Cell]:
-    """Return copies of the code cells, except for the first, which would start new brokers."""
+    """Return copies of the code cells and solutions."""
     cells = [cell for cell in with_solutions(notebook).cells if cell.cell_type == "code"]
-    return [nbformat.v4.new_code_cell(cell.source, id=f"{cell.id}-later") for cell in cells[1:]]
+    return [nbformat.v4.new_code_cell(cell.source, id=f"{cell.id}-later") for cell in cells]
 
 
 def check_output(cell: Cell, *, is_solution: bool) -> None:
-    """Raise BadOutput for text on stderr, which is red, and for a wrong result of an exercise."""
+    """Raise BadOutput for text on stderr, which is red, and for a wrong result."""
     for output in cell.get("outputs", []):
         where = f"cell {cell.id}:\n{cell.source}\n\n{output.get('text')}"
         if output.get("name") == "stderr":
             raise BadOutput(f"stderr of {where}")
+        if WRONG_RESULT.search(output.get("text", "")):
+            raise BadOutput(f"wrong result of {where}")
         printed = output.get("text", "").splitlines()
         if is_solution and any(line.startswith(UNFINISHED) for line in printed):
             raise BadOutput(f"rejected solution, {where}")
         if not is_solution and "Right." in printed and not cell.id.endswith("-later"):
             raise BadOutput(f"accepted without a solution, {where}")
+
+
+def unix_sockets() -> Config:
+    """Return options for a kernel. Another program could take its TCP ports before it starts."""
+    return Config(KernelManager={"transport": "ipc", "ip": str(new_directory() / "k")})
 
 
 def run(
@@ -133,12 +148,15 @@ def run(
     twice: bool = False,
     again: bool = False,
     is_finished: bool = False,
+    interrupt: bool = False,
 ) -> None:
     """Run all cells and solutions, and store the output of the cells in `notebook`.
 
     Raises CellExecutionError, and BadOutput.
     """
     from nbclient import NotebookClient  # A comparison needs no kernel.
+
+    from .interrupting import InterruptingClient
 
     everything = with_solutions(notebook)
     if twice:
@@ -149,11 +167,12 @@ def run(
         for chapter in (8, 9, 10) if is_finished else ():
             file = Path(directory, file_of(chapter))
             file.write_text(finished(file, chapter)[0], encoding="utf-8")
-        NotebookClient(
+        (InterruptingClient if interrupt else NotebookClient)(
             everything,
             timeout=CELL_TIMEOUT_S,
             kernel_name="python3",
             extra_arguments=["--log-level=ERROR"],
+            config=unix_sockets(),
             record_timing=False,
             coalesce_streams=True,
             resources={"metadata": {"path": directory}},
@@ -193,7 +212,14 @@ def is_current(notebook: Notebook, path: Path) -> bool:
 
 
 def make(
-    source: Path, *, write: bool, pause_s: float, twice: bool, again: bool, is_finished: bool
+    source: Path,
+    *,
+    write: bool,
+    pause_s: float,
+    twice: bool,
+    again: bool,
+    is_finished: bool,
+    interrupt: bool,
 ) -> bool:
     """Run a chapter, print the result, and return whether it passed.
 
@@ -203,10 +229,18 @@ def make(
 
     path, notebook, began = source.with_suffix(".ipynb"), read(source), time.monotonic()
     try:
-        run(notebook, pause_s=pause_s, twice=twice, again=again, is_finished=is_finished)
+        run(
+            notebook,
+            pause_s=pause_s,
+            twice=twice,
+            again=again,
+            is_finished=is_finished,
+            interrupt=interrupt,
+        )
     except (
         CellExecutionError,
         DeadKernelError,
+        TimeoutError,
         BadOutput,
         AssertionError,  # Raised by nbclient, too.
     ) as error:
@@ -214,7 +248,7 @@ def make(
         return False
     took_s = time.monotonic() - began
     remark = ""
-    if not (pause_s or twice or is_finished):
+    if not (pause_s or twice or is_finished or interrupt):
         if took_s > GOAL_S and not again:
             remark = f", which is more than {GOAL_S:.0f}"
         if write or not is_current(notebook, path):
@@ -235,6 +269,7 @@ def main() -> int:
     parser.add_argument("--twice", action="store_true", help="run each cell twice")
     parser.add_argument("--again", action="store_true", help="repeat the cells after the exercises")
     parser.add_argument("--finished", action="store_true", help="start with the finished files")
+    parser.add_argument("--interrupt", action="store_true", help="interrupt and repeat long cells")
     options = parser.parse_args()
     wanted = {number.zfill(2) for number in options.chapters}
     chosen = [path for path in sources() if not wanted or path.stem[:2] in wanted]
@@ -246,6 +281,7 @@ def main() -> int:
             twice=options.twice,
             again=options.again,
             is_finished=options.finished,
+            interrupt=options.interrupt,
         )
         for source in chosen
     ]

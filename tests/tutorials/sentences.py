@@ -9,7 +9,7 @@ from minikafka.tutorials.language import SENTENCE_END
 
 from .notebooks import TUTORIALS
 
-SPEAKERS = ("checker/*.py", "checks/*.py", "exercises/*.py", "workshop.py")
+SPEAKERS = ("checker/*.py", "checks/*.py", "exercises/*.py", "kernel.py", "workshop.py")
 LABEL = re.compile(r"^(Not yet: |Hint: )|(?<=\.)\{\}$")
 SENTENCE = re.compile(r"(?!from )(?=.*[a-z]{2})(.* .*|Right)[.?]")
 

@@ -363,7 +363,7 @@ def test_a_reader_can_return_to_a_finished_chapter(
 def test_readers_measure_fsync_on_a_disk(monkeypatch: pytest.MonkeyPatch):
     """Many systems keep /tmp in memory."""
     monkeypatch.delenv("TMPDIR", raising=False)
-    assert disk_directory().parent == Path("/var/tmp")
+    assert disk_directory().is_relative_to("/var/tmp")
 
 
 def test_each_finished_chapter_keeps_a_copy(

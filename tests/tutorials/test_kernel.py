@@ -1,0 +1,55 @@
+"""Interrupted cells in a real kernel. `make notebooks-slow` interrupts those of the chapters."""
+
+from pathlib import Path
+
+import nbclient
+import nbformat
+import pytest
+
+from minikafka.tutorials.kernel import INTERRUPTED
+
+from .notebooks import unix_sockets
+
+SET_UP = """
+from minikafka.tutorials.kernel import set_up_kernel
+set_up_kernel()
+
+import asyncio, signal, sys, threading, weakref
+
+def stop():
+    signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+"""
+WORKER = """
+from minikafka.tasks import Queue
+from minikafka.tutorials.classroom import Broker, run_worker
+
+queue = Queue("jobs", bootstrap_servers=Broker().bootstrap_servers, partitions=1)
+queue.task(stop).enqueue()
+run_worker(queue, jobs=2)
+"""
+STOPPED = (
+    "stop()",
+    "stop(); await asyncio.Future()",
+    "import slow",
+    "import endless",
+    "weakref.finalize(set(), stop)",
+    WORKER,
+)
+
+
+@pytest.mark.starts_process
+def test_an_interrupted_cell_says_so_and_completes_its_import(tmp_path: Path):
+    (tmp_path / "slow.py").write_text("from __main__ import stop\nstop()")
+    (tmp_path / "endless.py").write_text("from __main__ import stop\nwhile True: stop()")
+    sources = [
+        SET_UP,
+        *(f"{each}\nprint('a conclusion')" for each in STOPPED),
+        "print('slow' in sys.modules, sys.getprofile())",
+    ]
+    notebook = nbformat.v4.new_notebook(cells=[*map(nbformat.v4.new_code_cell, sources)])
+    client = nbclient.NotebookClient(
+        notebook, config=unix_sockets(), timeout=120, allow_errors=True, coalesce_streams=True
+    )
+    client.execute(cwd=tmp_path)
+    printed = [[each.get("text", each) for each in cell.outputs] for cell in notebook.cells]
+    assert printed == [[], *[[f"{INTERRUPTED}\n"]] * len(STOPPED), ["True None\n"]]

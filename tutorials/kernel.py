@@ -1,0 +1,80 @@
+"""Prepares a notebook's kernel, so that a reader can interrupt a cell and run it again.
+
+Jupyter's stop button sends SIGINT. That raises KeyboardInterrupt in the cell, or CancelledError if
+the cell uses `await`.
+"""
+
+import builtins
+import signal
+import sys
+import threading
+import traceback
+from asyncio import CancelledError
+from functools import partial
+from itertools import pairwise
+from types import FrameType
+from typing import Final
+
+from .directories import course_directory
+from .workshop import say
+
+INTERRUPTED: Final = "The cell was interrupted, so it has no result. You can run it again."
+
+
+def set_up_kernel() -> None:
+    """Remove the directories of dead kernels, and let an interrupted cell say so in one line."""
+    if get_ipython := getattr(builtins, "get_ipython", None):  # A chapter also runs as a script.
+        shell = get_ipython()
+        shell.set_custom_exc((KeyboardInterrupt, CancelledError), _report_interrupt)
+        shell.events.register("pre_run_cell", _take_over_sigint)  # The kernel resets the handler.
+        _take_over_sigint()
+        sys.unraisablehook = _repeat_ignored_interrupt
+    course_directory()
+
+
+def _report_interrupt(*_: object, **__: object) -> None:
+    if pyplot := sys.modules.get("matplotlib.pyplot"):
+        pyplot.close("all")  # Jupyter would show the unfinished figures.
+    say(INTERRUPTED)
+
+
+def _take_over_sigint(*_: object) -> None:
+    """Replace Python's handler, but not the kernel's own one for a cell with `await`."""
+    is_main = threading.current_thread() is threading.main_thread()
+    if is_main and signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+        signal.signal(signal.SIGINT, _interrupt)
+
+
+def _interrupt(_number: int, frame: FrameType | None) -> None:
+    """Raise KeyboardInterrupt in the cell as soon as that is safe; a second one is not delayed."""
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    stack = [each for each, _ in traceback.walk_stack(frame)]
+    names = [each.f_code.co_name for each in stack]
+    if ("<module>", "run_code") in pairwise(names):  # IPython runs a statement of the cell.
+        imports = [each for each in stack if each.f_code.co_name == "_find_and_load"]
+        if not imports:
+            raise KeyboardInterrupt
+        # After half an import, a package such as NumPy cannot be imported again in this process.
+        sys.setprofile(partial(_interrupt_after, imports[-1]))
+    elif "run_ast_nodes" in names:  # IPython is between two statements.
+        sys.setprofile(_interrupt_next_call)
+    # Otherwise the cell has finished, and IPython is showing its figures.
+
+
+def _interrupt_after(awaited: FrameType, frame: FrameType, event: str, _: object) -> None:
+    if frame is awaited and event == "return":
+        raise KeyboardInterrupt  # Python then removes this profile function.
+
+
+def _interrupt_next_call(frame: FrameType, event: str, _: object) -> None:
+    if event in ("call", "c_call"):
+        sys.setprofile(None)
+        _interrupt(signal.SIGINT, frame)
+
+
+def _repeat_ignored_interrupt(ignored: "sys.UnraisableHookArgs") -> None:
+    """Try again if SIGINT has hit a finalizer, whose exceptions Python ignores."""
+    if ignored.exc_type is KeyboardInterrupt:
+        sys.setprofile(_interrupt_next_call)
+    else:
+        sys.__unraisablehook__(ignored)
