@@ -59,7 +59,7 @@ from .produce.accumulator import (
     AccumulatorSettings,
     record_bytes,
 )
-from .produce.buffers import as_bytes, header_pairs, value_as_bytes
+from .produce.buffers import PLAIN_TYPES, as_bytes, header_pairs, value_as_bytes
 from .produce.delivery import Delivery
 from .produce.linger import DEFAULT_LINGER_MS
 from .produce.partitioner import (
@@ -339,7 +339,7 @@ class Producer(Client["_Running"]):
             running = self._require_accepting()
         if self._serializes:
             key, value = self._serialize(key, value)
-        if type(value) is not bytes or (key is not None and type(key) is not bytes):
+        if type(value) not in PLAIN_TYPES or type(key) not in PLAIN_TYPES:
             key, value = _as_bytes(topic, key, value)
         if timestamp_ms is None:
             timestamp_ms = int(self._wall_clock() * 1000)

@@ -11,6 +11,9 @@ from typing import Any, Final
 
 from ...protocol.records import RecordHeader
 
+PLAIN_TYPES: Final = frozenset({bytes, bytearray, type(None)})
+"""Keys and values of exactly these types need no conversion."""
+
 # Parts of a buffer's format, as in "T{i:count:O:item:}".
 _FIELD_NAME: Final = re.compile(":[^:]*:")
 _STRUCTURE: Final = "T"
