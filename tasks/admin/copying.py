@@ -1,6 +1,6 @@
 """Copies a whole task queue to another cluster.
 
-    check both sides ──> create topics ──> delete an earlier copy ──> write records ──> translate
+    check ──> create topics ──> pause ──> write records ──> delete an earlier copy ──> end the pause
 
 Only unfinished jobs are written, so a new group at the destination starts at the first record, and
 no position of a worker has to move. The records get new offsets and topic ids. These are in:
@@ -16,8 +16,12 @@ is resumed, and two rules keep it from deleting or repeating a job:
 
 - Each copied job has the header MARK. The destination must have no job without it.
 - The channel notes where the last copy began (`Import`). No job from there on must have left.
+
+The earlier copy is deleted only when the new one is stored. So a run that fails leaves every job at
+the destination, but some twice, and its pause keeps workers from running them.
 """
 
+import time
 from array import array
 from asyncio.tasks import sleep
 from bisect import bisect_right
@@ -43,7 +47,7 @@ from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..channel import send_instructions
 from ..formats.hook_log import CHECKPOINT_KEY, Checkpoint, TopicEnds, parse_checkpoint
-from ..formats.instructions import Import
+from ..formats.instructions import Import, pause
 from .stored import Records, StoredQueue
 
 MARK: Final = "minikafka-copied", b""
@@ -132,9 +136,11 @@ class QueueDestination(StoredQueue):
         """
         try:
             await self._create_topics()
-            await self._clear()
+            earlier = await self._to_clear()
+            note = await self._begin()
             counts = await self._copy_jobs(on_progress)
             await self._copy_bookkeeping()
+            await self._finish(note, earlier)
         finally:
             await self._copier.close()
         await self.load()
@@ -169,14 +175,25 @@ class QueueDestination(StoredQueue):
         last = self.instructions.last_import
         if last is not None and last.source != self._source_id:
             last = None
-        starts = sum(each.start for each in self.job_offsets.values())
-        if last is not None and starts + self.finished_count > last.start:
+        if last is not None and self._left_count > self._deleted_by_copies(last):
             raise ValueError(f"{queue} was used since its copy, so jobs would run again. {remedy}")
         for name in self.job_offsets:
             async for records in self.read(name):
                 jobs = (each for each in records if self.state_of(each) != "resent")
                 if any(last is None or MARK not in each.headers for each in jobs):
                     raise ValueError(f"{queue} has jobs that are not from this source. {remedy}")
+
+    @property
+    def _left_count(self) -> int:
+        """How many records with jobs have ever been finished, moved on or deleted here."""
+        return sum(each.start for each in self.job_offsets.values()) + self.finished_count
+
+    def _deleted_by_copies(self, last: Import) -> int:
+        """Return how much of `_left_count` is the work of copies, and not of workers."""
+        if last.earlier_start is None or self.instructions.is_incomplete_copy:
+            return last.start
+        # An operator has resumed an incomplete copy, so workers may have run the earlier jobs.
+        return last.earlier_start
 
     async def _check_topics(self) -> None:
         for wanted in self._new_topics:
@@ -229,9 +246,10 @@ class QueueDestination(StoredQueue):
             await sleep(network.settings.retry_backoff_ms / 1000)
 
     async def _to_clear(self) -> dict[TopicPartition, int]:
-        """Return the end offsets of the destination's partitions that must be emptied for a copy.
+        """Return the offsets below which the destination has earlier jobs and instructions.
 
-        The other topics are left as they are, because there the later records prevail.
+        These are only the jobs that `check` has seen, because another may have arrived since. The
+        other topics are left as they are, because there the later records prevail.
         """
         ends = {name: self.offsets[name].stop for name in self._with_jobs(self)}
         channel = TopicPartition(self.owned.delayed, CHANNEL)
@@ -239,20 +257,31 @@ class QueueDestination(StoredQueue):
         ends[channel] = kept.get(channel, range(0)).stop
         return {name: end for name, end in ends.items() if end}
 
-    async def _clear(self) -> None:
-        """Delete an earlier copy at the destination, and note where the new one begins.
-
-        Only the offsets that `check` has seen are deleted, because a job may have arrived since.
-        """
-        ends = await self._to_clear()
-        start = sum(each.stop for each in self.job_offsets.values())
+    async def _begin(self) -> Import:
+        """Pause the queue, and store and return the note that its copy is incomplete."""
         self._new = {e: NewOffsets(self.offsets.get(e, range(0)).stop) for e in self.source.offsets}
-        # The note comes first. Otherwise, the deletion would look like a worker's after a crash.
-        note = Import(self._source_id, start).encoded()
-        await send_instructions(self._options(), self.owned.jobs, [note])
-        if ends:
-            await self.delete_records(ends)
+        known, start = self.instructions, self._left_count
+        since_ms = known.pause.since_ms if known.is_incomplete_copy else int(time.time() * 1000)
+        note = Import(self._source_id, start, paused_ms=since_ms, earlier_start=start)
+        # Cancellations precede their jobs, because an operator may resume an incomplete copy.
+        cancellations = self.source.instructions.cancellations()
+        await self._send(pause(since_ms, None), note.encoded(), *cancellations)
         await self.look()
+        return note
+
+    async def _finish(self, note: Import, earlier: Mapping[TopicPartition, int]) -> None:
+        """Delete the records below the `earlier` offsets, and give the queue the source's pause."""
+        start = sum(each.stop for each in self.job_offsets.values())
+        if earlier:
+            # The note comes first. Otherwise the deletion would look like a worker's after a crash.
+            await self._send(note._replace(start=start).encoded())
+            await self.delete_records(earlier)
+        _, since_ms, until_ms = self.source.instructions.pause
+        await self._send(Import(note.source, start).encoded(), pause(since_ms, until_ms))
+
+    async def _send(self, *instructions: bytes) -> None:
+        if instructions:
+            await send_instructions(self._options(), self.owned.jobs, instructions)
 
     async def _copy_jobs(self, on_progress: Callable[[int, int], None]) -> Counter[str]:
         source, counts, done = self.source, Counter[str](), 0
@@ -277,10 +306,10 @@ class QueueDestination(StoredQueue):
             for entry in self._resend_entries():
                 await self._copier.write(ProducerRecord(owned.resend_log, entry, partition=0))
         await self._copy_hook_log()
-        instructions = source.instructions.translated(
+        retries = source.instructions.translated_retries(
             lambda step, offset: self._translate(owned.delayed, step, offset)
         )
-        await send_instructions(self._options(), owned.jobs, instructions)
+        await self._send(*retries)
 
     def _resend_entries(self) -> Iterator[bytes]:
         """Return resend log entries that mark the resent dead letters at their new offsets."""

@@ -1811,7 +1811,7 @@ MUTATIONS = (
     _mutation(
         "schedules: a stopping worker sends ticks",
         "tasks/worker/scheduler.py",
-        "while self._is_stopping():",
+        "while self._must_wait():",
         "while False:",
         "tests/queue_sim/test_ticks.py"
         "::test_a_worker_sends_no_tick_while_it_waits_for_its_last_job",

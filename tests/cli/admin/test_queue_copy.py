@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 import json
 import signal
 import subprocess
@@ -18,6 +19,7 @@ import pytest
 from minikafka import (
     ConfigResource,
     ErrorCode,
+    KafkaTimeout,
     NewTopic,
     OffsetAndMetadata,
     ShareConsumer,
@@ -256,6 +258,92 @@ def test_a_killed_copy_is_repeated_and_workers_then_do_what_they_would_at_the_so
         assert shop.work(*expected) == Counter(expected)
         shop.command("dead-letters", "resend", shop.owned.letters)
         assert shop.work("reject, dead", "crashed") == Counter(["reject, dead", "crashed"])
+
+
+def stop_copy(old: Shop, new: Shop, step: int | str) -> Outcome:
+    """Run a copy that fails before a step, which is given by its number or its name.
+
+    A step is a write at the destination, or the deletion of the records of one topic.
+    """
+    numbers, delete = itertools.count(), QueueDestination.delete_records
+
+    def stopping(function):
+        async def call(*arguments):
+            if step in (next(numbers), function.__name__):
+                raise KafkaTimeout("stopped")
+            return await function(*arguments)
+
+        return call
+
+    async def delete_by_topic(admin: QueueDestination, ends: dict) -> None:
+        for _, names in itertools.groupby(ends, lambda name: name.topic):
+            await stopping(delete)(admin, {name: ends[name] for name in names})
+
+    writes = (copying, "send_instructions"), (QueueDestination, "_write"), (copying.Copier, "write")
+    with pytest.MonkeyPatch.context() as patch:
+        for owner, name in writes:
+            patch.setattr(owner, name, stopping(getattr(owner, name)))
+        patch.setattr(QueueDestination, "delete_records", delete_by_topic)
+        return old.copy_to(new)
+
+
+@pytest.mark.long_except("few")
+@pytest.mark.parametrize("states", ["few", "all"])
+def test_a_second_copy_that_stops_at_any_step_keeps_the_jobs_of_the_first(old, new, states):
+    async def try_a_worker() -> None:
+        async with new.working() as worker:
+            await until(lambda: worker.is_paused)
+
+    if states == "all":
+        fill(old)
+        old.command("queue", "resume", old.name)
+    old.task.enqueue("first"), old.task.using(run_after=HOUR).enqueue("first, delayed")
+    assert old.copy_to(new).status == 0
+    for step in itertools.count(1):  # Step 0 is the first change.
+        first = new.jobs()
+        old.task.enqueue(f"before step {step}")
+        if stop_copy(old, new, step).status == 0:
+            break
+        assert set(new.jobs()) >= set(first)
+        [state] = new.command("queue", "show", new.name)
+        assert (state["is_paused"], state["is_incomplete_copy"]) == (True, True)
+        asyncio.run(try_a_worker())
+        assert new.calls == []
+        assert old.copy_to(new)[::2] == (0, "")  # It fails if the counts differ.
+        assert new.jobs() == [each for each in old.jobs() if each[2] != '"accepted"']
+        assert new.figures() == old.figures()
+    assert step > 7
+
+
+@pytest.mark.parametrize("step", ["_write", "delete_records"])
+def test_an_incomplete_copy_is_resumed_with_a_warning_and_then_counts_as_used(
+    old, new, minikafka, step
+):
+    old.queue.enqueue_many(map(old.task.job, ("ran", "waiting")))
+    new.work()
+    assert old.copy_to(new).status == 0
+    assert stop_copy(old, new, step).status == 1
+    for verb in "show", "resume":
+        assert "topic copy" in "".join(minikafka("queue", verb, new.name, "-b", new.servers)[1:])
+    new.acknowledge(ran="accept")
+    new.command("queue", "pause", new.name)
+    assert_refused(old, new, "queue delete")
+
+
+def test_an_incomplete_copy_has_the_cancellations_of_both_runs(old, new):
+    old.queue.cancel(old.task.enqueue("early").id)
+    assert old.copy_to(new).status == 0
+    old.queue.cancel(old.task.enqueue("late").id)
+    assert stop_copy(old, new, 2).status == 1
+    assert [state for state, *_ in new.jobs()] == ["cancelled"] * 2
+
+
+def test_a_worker_that_waits_for_an_incomplete_copy_moves_delayed_jobs_after_a_resume(old, new):
+    old.task.using(run_after=timedelta(seconds=1)).enqueue("due")
+    assert stop_copy(old, new, 2).status == 1
+    with new.running_worker():
+        new.command("queue", "resume", new.name)
+        block_until(lambda: new.calls)
 
 
 def test_jobs_that_a_consumer_group_has_finished_behind_a_long_one_stay_finished(

@@ -233,6 +233,7 @@ export default {
   pauseLength: "Length of the pause",
   untilResumed: "Until it is resumed",
   queuePaused: "Paused",
+  queueIsIncompleteCopy: (name) => `queue ${name} is an incomplete copy: if you resume it, some jobs may run twice`,
   queueIsPaused: (name, until) => `queue ${name} is paused until ${until ?? "it is resumed"}`,
   queueHasOutage: (name, workers) => `a task has paused ${count(workers, "worker")} of queue ${name}`,
   queueHasOldWorkers: (name, workers) => (

@@ -228,6 +228,7 @@ export default {
   pauseLength: "정지 기간",
   untilResumed: "재개할 때까지",
   queuePaused: "일시 정지됨",
+  queueIsIncompleteCopy: (name) => `${name} 큐는 복사가 끝나지 않았습니다. 재개하면 일부 작업이 두 번 실행될 수 있습니다`,
   queueIsPaused: (name, until) => `${name} 큐는 ${until ?? "재개할 때"}까지 일시 정지 상태입니다`,
   queueHasOutage: (name, workers) => `태스크가 ${name} 큐의 워커 ${format(workers)}개를 일시 정지했습니다`,
   queueHasOldWorkers: (name, workers) => (

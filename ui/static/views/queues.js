@@ -16,6 +16,7 @@ const VERBS = { waiting: ["cancel"], delayed: ["cancel"], retrying: ["retry", "c
 export function queueWarnings(queue) {
   return [
     queue.is_paused && t("queueIsPaused", queue.name, queue.paused_until_ms && second(queue.paused_until_ms)),
+    queue.is_incomplete_copy && t("queueIsIncompleteCopy", queue.name),
     queue.is_paused && oldWorkers(queue),
     ...queue.outages.map((each) => `${t("queueHasOutage", queue.name, each.workers)}: ${each.reason}`),
     queue.needs_worker && t("queueNeedsWorker", queue.name),
