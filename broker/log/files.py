@@ -4,6 +4,7 @@ The node creates one `Files` object, and all parts of the broker use it:
 
     open(path, create)            a File to read and append; FileNotFoundError unless `create`
     exists, is_directory, file_size    one stat
+    is_replaced                   whether a path now leads to another file than the open one
     modified_ms                   one stat: the modification time, ms since 1970
     list_directory                the names in a directory, sorted
     make_directory                with its parents, mode 0700; durable when it returns
@@ -52,7 +53,7 @@ import logging
 import os
 import weakref
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
 from queue import SimpleQueue
 from threading import Lock, Thread
@@ -372,6 +373,27 @@ class Files:
     def exists(self, path: str) -> bool:
         """Return whether a file or directory exists at `path`."""
         return self._calls.lexists(path)
+
+    def is_replaced(self, file: File, path: str) -> bool:
+        """Return whether `path` now leads to another file than `file`, which was opened there.
+
+        Returns False if the path is missing, or if the file system leaves that in doubt.
+        """
+        calls = self._calls
+        try:
+            opened, named = calls.fstat(file.fileno()), calls.stat(path)
+            if os.path.samestat(opened, named):
+                return False
+            # Some network and FUSE file systems give one file several inode numbers. So the open
+            # file must also have lost its last name, or differ while the numbers are repeatable.
+            if opened.st_nlink == 0 < named.st_nlink:
+                return True
+            if (opened.st_size, opened.st_ctime_ns) == (named.st_size, named.st_ctime_ns):
+                return False
+            with closing(self.open(path)) as again:
+                return os.path.samestat(calls.fstat(again.fileno()), named)
+        except (OSError, StorageError):
+            return False
 
     def is_directory(self, path: str) -> bool:
         """Return whether `path` is a directory."""

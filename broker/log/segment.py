@@ -227,6 +227,10 @@ class Segment:
             self._file = self.open_file()
         return self._file
 
+    def is_replaced(self) -> bool:
+        """Return whether the .log file is open, and its path now leads to another file."""
+        return self._file is not None and self._files.is_replaced(self._file, self.path("log"))
+
     def open_file(self) -> File:
         """Open the .log file once more; CorruptLog if it is missing or its size has changed."""
         try:
@@ -505,7 +509,10 @@ class Segment:
         path = self.path("log")
         if self._file is not None and self._file.size_bytes and not self._files.exists(path):
             return self._file, True
-        return self._files.open(path, create=True), False
+        named = self._files.open(path, create=True)
+        if self._file is not None and named.size_bytes < self.size_bytes and self.is_replaced():
+            return self._file, True  # The copy that has taken its name lacks the latest batches.
+        return named, False
 
     def verified(
         self,

@@ -4,12 +4,14 @@ The next start reads a log only from its checkpoint on, and refuses a log that e
 regular checkpoint also tries again to open the partitions for which the disk was too full, fills
 the reserve of disk space, and forgets idle producers.
 
-First it looks for deleted files. Writes and flushes of an open file still succeed after it has been
-deleted, so nothing else would keep the node from acknowledging records that no start can find.
+First it looks for files that were deleted, or replaced by a copy. Writes and flushes of such an
+open file still succeed, so nothing else would keep the node from acknowledging records that no
+start can find.
 
-    what is gone              what the node does
-    the directory of a log    stops, as for a disk that fails; this includes the data directory
-    an active segment         reports damage; the repair begins a new segment, and fills the hole
+    the data directory is gone or replaced    the node stops, as for a disk that fails
+    the directory of a log is gone            the same
+    an active segment is gone or replaced     it reports damage; the repair begins a new segment,
+                                              and restores the old one from the open file
 """
 
 import asyncio
@@ -20,7 +22,6 @@ from contextlib import suppress
 from ..controller.controller import Controller
 from ..log.files import CorruptLog, DiskFull, StorageError, StorageFailed
 from ..log.log import Log
-from ..log.offset_checkpoints import OffsetCheckpoints
 from ..log.recovery import Confirmed
 from ..log.topic_partition import TopicPartition
 from ..metadata.live_config import LiveConfig
@@ -30,6 +31,7 @@ from ..replica.store import PartitionStore
 from ..runtime.process import ExpirationClock
 from ..runtime.steps import Steps, finish
 from ..runtime.tasks import start_task
+from .data_dir import DataDir
 from .replica_host import ReplicaHost
 
 PRODUCERS_PER_STEP = 100
@@ -46,7 +48,7 @@ class Checkpointer:
     def __init__(
         self,
         live: LiveConfig,
-        checkpoints: OffsetCheckpoints,
+        data_dir: DataDir,
         controller: Controller,
         replicas: ReplicaManager,
         store: PartitionStore,
@@ -55,7 +57,8 @@ class Checkpointer:
         fail: Callable[[StorageFailed], None],
     ) -> None:
         self._live = live
-        self._checkpoints = checkpoints
+        self._data_dir = data_dir
+        self._checkpoints = data_dir.checkpoints
         self._controller = controller
         self._replicas = replicas
         self._store = store
@@ -89,7 +92,7 @@ class Checkpointer:
     async def checkpoint(self) -> None:
         """Write one regular checkpoint."""
         try:
-            await finish(self._find_deleted_files())
+            await finish(self._find_lost_files())
             self._replica_host.retry_unavailable()
             await self._maintain_producers()
             await self._store.save_epochs(self._replicas.partitions.values())
@@ -107,13 +110,13 @@ class Checkpointer:
             )
 
     def check_files(self) -> None:
-        """Look for deleted files without waiting for the next checkpoint."""
+        """Look for deleted or replaced files without waiting for the next checkpoint."""
         try:
-            sum(self._find_deleted_files())
+            sum(self._find_lost_files())
         except StorageFailed as error:
             self._fail(error)
 
-    def _find_deleted_files(self) -> Steps[None]:
+    def _find_lost_files(self) -> Steps[None]:
         self._check_active_segment(self._controller.log)
         for partition in list(self._replicas.partitions.values()):
             if not partition.is_removed:
@@ -122,13 +125,20 @@ class Checkpointer:
 
     def _check_active_segment(self, opened: Log) -> None:
         files, active = self._replicas.files, opened.segments[-1]
-        if files.exists(path := active.path("log")):
+        is_missing = not files.exists(path := active.path("log"))
+        if not is_missing and not active.is_replaced():
             return
+        if self._data_dir.is_replaced():
+            raise StorageFailed(
+                f"the directory {self._store.data_dir} has been replaced by a copy, which may lack "
+                "the latest records: stop a node before you move its files"
+            )
         for directory in (self._store.data_dir, opened.directory):
             if not files.is_directory(directory):
                 raise StorageFailed(f"the directory {directory} has been deleted or moved")
         if active not in opened.suspects:
-            opened.report(CorruptLog(path, 0, "the file is missing"))
+            reason = "the file is missing" if is_missing else "the file has been replaced"
+            opened.report(CorruptLog(path, 0, reason))
 
     async def _maintain_producers(self) -> None:
         """Forget the idle producers, and write the savepoints and snapshots that are due."""

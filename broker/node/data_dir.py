@@ -93,6 +93,10 @@ class DataDir:
         """Whether the last run ended with a clean shutdown."""
         return self._marker_epoch is not None
 
+    def is_replaced(self) -> bool:
+        """Return whether the path leads to a copy of the directory that this node has locked."""
+        return self._lock is not None and self._files.is_replaced(self._lock, self._lock.path)
+
     def check_clean_marker(self, broker_epoch: int) -> None:
         """Ignore a marker from before the broker's last registration: it is an older version."""
         if self._marker_epoch is not None and self._marker_epoch < broker_epoch:

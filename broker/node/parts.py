@@ -312,7 +312,7 @@ class Parts:
         )
         self.checkpointer = Checkpointer(
             live,
-            self._dir.checkpoints,
+            self._dir,
             controller,
             replicas,
             store,

@@ -63,6 +63,9 @@ class MemoryFiles(Files):
     def exists(self, path: str) -> bool:
         return path in self.contents or bool(self._below(path))
 
+    def is_replaced(self, file: MemoryFile, path: str) -> bool:
+        return self.contents.get(path, file.content) is not file.content
+
     def file_size(self, path: str) -> int:
         return len(self._content(path))
 

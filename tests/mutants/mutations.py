@@ -1486,7 +1486,7 @@ MUTATIONS = (
     _mutation(
         "deleted files: a checkpoint does not look for them",
         "broker/node/checkpointer.py",
-        "            await finish(self._find_deleted_files())\n",
+        "            await finish(self._find_lost_files())\n",
         "",
         "tests/broker/node/test_deleted_files.py",
     ),

@@ -148,9 +148,13 @@ def apply_to_names(
 
 
 class Status(NamedTuple):
-    """The result of `stat`, with the only field that the broker needs."""
+    """The result of `stat`, with the fields that the broker needs."""
 
     st_size: int
+    st_ino: int
+    st_dev: int = 0
+    st_nlink: int = 1
+    st_ctime_ns: int = 0
 
 
 class Opened:
@@ -224,7 +228,8 @@ class SimulatedDisk:
 
     def fstat(self, descriptor: int) -> Status:
         """Return the size of an open file."""
-        return Status(len(self._file(descriptor).content))
+        node = self._file(descriptor)
+        return Status(len(node.content), id(node))
 
     def pread(self, descriptor: int, count: int, position: int) -> bytes:
         """Read bytes of a file."""
@@ -305,7 +310,7 @@ class SimulatedDisk:
         node = directory.content.get(name)
         if not isinstance(node, FileNode):
             raise _error(errno.ENOENT, path)
-        return Status(len(node.content))
+        return Status(len(node.content), id(node))
 
     def isdir(self, path: str) -> bool:
         """Whether a directory exists."""

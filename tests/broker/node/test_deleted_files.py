@@ -1,15 +1,21 @@
-"""A node notices that files in use were deleted, although it can still write and flush them."""
+"""A node notices that files in use were deleted or replaced, although it can still write them."""
 
 import asyncio
+import itertools
+import os
 import shutil
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from minikafka import NewTopic
-from minikafka.broker.log.files import StorageFailed
+from minikafka.broker.log.files import Files, StorageFailed, SystemCalls
+from minikafka.protocol.records import Record, build_batch
 
 from ...parts import parts_of
 from ...sim.three_nodes import ThreeNodes
+from ...waiting import until
 from ..in_process import serving
 
 CHECKPOINT_S = 5.0
@@ -29,6 +35,88 @@ async def test_a_node_stops_when_a_directory_is_gone(tmp_path, name, how):
         failure = await node.failure()
         assert isinstance(failure, StorageFailed)
         assert f"{directory} " in str(failure)
+
+
+class UnstableInodes(SystemCalls):
+    """A file system that reports other inode numbers and change times at each call."""
+
+    numbers = itertools.count()
+
+    def _changed(self, status: os.stat_result) -> SimpleNamespace:
+        fields = {name: getattr(status, name) for name in dir(status) if name.startswith("st_")}
+        number = next(self.numbers)
+        return SimpleNamespace(**fields | {"st_ino": number, "st_ctime_ns": number})
+
+    def stat(self, path, **options):
+        return self._changed(os.stat(path, **options))
+
+    def fstat(self, descriptor):
+        return self._changed(os.fstat(descriptor))
+
+
+def on_request(data: Path, calls: type[SystemCalls] = SystemCalls):
+    """Start a node that checks its files only when the test asks."""
+    return serving(data, files=Files(calls()), log_flush_offset_checkpoint_interval_ms=10**6)
+
+
+async def write(node, value: bytes) -> None:
+    assert not (
+        await node.produce("orders", build_batch([Record(0, 0, None, value, ())]))
+    ).error_code
+
+
+@pytest.mark.parametrize(
+    ("original", "calls"),
+    [("deleted", SystemCalls), ("kept", SystemCalls), ("deleted", UnstableInodes)],
+)
+async def test_a_node_stops_when_a_copy_replaces_its_directory(tmp_path, original, calls):
+    async with on_request(data := tmp_path / "data", calls) as node:
+        await node.create("orders")
+        shutil.copytree(data, tmp_path / "other")
+        data.rename(tmp_path / "old") if original == "kept" else shutil.rmtree(data)
+        data.symlink_to(tmp_path / "other")
+        await parts_of(node.node).checkpointer.checkpoint()
+        assert node.node.stopping.done()
+        assert isinstance(await node.failure(), StorageFailed)
+
+
+@pytest.mark.parametrize("calls", [SystemCalls, UnstableInodes])
+@pytest.mark.parametrize("how", ["renamed", "hard links"])
+async def test_a_node_continues_while_its_paths_lead_to_the_same_files(tmp_path, how, calls):
+    async with on_request(data := tmp_path / "data", calls) as node:
+        await node.create("orders")
+        if how == "renamed":
+            data.rename(tmp_path / "other")
+        else:
+            shutil.copytree(data, tmp_path / "other", copy_function=os.link)
+            shutil.rmtree(data)
+        data.symlink_to(tmp_path / "other")
+        assert parts_of(node.node).control_context().report_storage().warnings == ()
+        assert not node.node.stopping.done()
+
+
+@pytest.mark.parametrize("copied_count", [0, 1, 2])
+@pytest.mark.parametrize("name", ["orders-0", f"orders-0/{0:020d}.log"])
+async def test_no_record_is_lost_when_a_copy_replaces_an_active_segment(
+    tmp_path, name, copied_count
+):
+    values, path, other = [b"1", b"2"], tmp_path / "data" / name, tmp_path / "other"
+    async with on_request(tmp_path / "data") as node:
+        await node.create("orders", retention_ms="-1")
+        for value in values[:copied_count]:
+            await write(node, value)
+        if path.is_dir():
+            shutil.copytree(path, other), shutil.rmtree(path), path.symlink_to(other)
+        else:
+            shutil.copy(path, other), other.replace(path)
+        for value in values[copied_count:]:
+            await write(node, value)
+        parts = parts_of(node.node)
+        await parts.checkpointer.checkpoint()
+        await until(lambda: not any(e.log.damage for e in parts.replicas.partitions.values()))
+        await write(node, b"later")
+    async with serving(tmp_path / "data") as node:
+        assert [each.value for each in await node.records("orders")] == [*values, b"later"]
 
 
 async def test_the_report_for_doctor_does_not_wait_for_a_checkpoint(tmp_path):
@@ -66,7 +154,7 @@ def test_a_topic_that_is_deleted_during_the_check_does_not_count_as_lost():
         await nodes.admin.create_topics([NewTopic("orders", 2, 3)])
         parts = parts_of(nodes.machine(1).node)
         await nodes.until(lambda: len(parts.replicas.partitions) == 2)
-        steps = parts.checkpointer._find_deleted_files()
+        steps = parts.checkpointer._find_lost_files()
         next(steps)
         await nodes.admin.delete_topics(["orders"])
         await nodes.until(lambda: not parts.replicas.partitions)
