@@ -9,7 +9,15 @@ from functools import partial
 from struct import Struct
 from typing import Any, Final, TypeVar
 
-from ..protocol.batch import HEADER_BYTES, LENGTH_END, LOG_APPEND_TIME_BIT, Buffer, iterate_batches
+from ..protocol.batch import (
+    HEADER_BYTES,
+    LENGTH_END,
+    LOG_APPEND_TIME_BIT,
+    BatchHeader,
+    Buffer,
+    iterate_batches,
+    read_header,
+)
 from ..protocol.errors import ErrorCode
 from ..protocol.topic_partition import TopicPartition
 from .administration.side_topics import look_up
@@ -53,6 +61,16 @@ class Reader(Consumer):
         come through without a check, so the caller still has to look at each record.
         """
         self._require_running().fetcher.split_batches = partial(_sift, may_be_wanted)
+
+    def watch_batches(self, on_batch: Callable[[BatchHeader], None]) -> None:
+        """Call this function with the header of each fetched batch, before it is decoded."""
+
+        def split(view: Buffer) -> Iterator[memoryview]:
+            for batch in iterate_batches(view):
+                on_batch(read_header(batch))
+                yield batch
+
+        self._require_running().fetcher.split_batches = split
 
     async def is_missing(self, topic: str, timeout_ms: int) -> bool:
         """Return whether a topic does not exist; a read would wait for it."""

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from ..client.administration.permissions import if_allowed
 from ..client.administration.positions import is_share_group, read_offsets, write_offsets
 from ..client.administration.remedy import Remedy, naming
 from ..client.network.requests import LATEST
@@ -11,7 +12,8 @@ from ..protocol.acl_command import grant
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.topic_partition import TopicPartition
 from ..tasks.admin.copying import NewOffsets
-from ..tasks.progress import without_lost
+from ..tasks.formats.names import is_delay_name
+from ..tasks.progress import first_unmoved, without_lost
 from .progress import COPY_GROUP, PartitionCopy
 from .run import Run, Side
 
@@ -35,6 +37,11 @@ async def read_groups(
     listed = [Group(each.group_id, is_share_group(each)) for each in await source.list_groups()]
     skipped = {COPY_GROUP, *left_out}
     found = {each: await read_offsets(source, *each) for each in listed if each.name not in skipped}
+    for topic in filter(is_delay_name, {each.topic for each in partitions} - skipped):
+        # Its group commits with the topic's id, so workers would ignore those commits in a copy.
+        if starts := await if_allowed(first_unmoved(source, topic)):
+            moved = {step: OffsetAndMetadata(start) for step, start in starts.items() if start}
+            found[Group(topic, is_share=False)] = moved
     wanted = set(partitions)
     groups = {
         group: {each: offset for each, offset in offsets.items() if each in wanted}
@@ -59,7 +66,8 @@ async def write_groups(
         except KafkaError as error:
             if not group.is_share or error.code is not ErrorCode.UNSUPPORTED_VERSION:
                 raise
-            run.say(f"left out share group {group.name!r}: the destination has no share groups")
+            text = f"left out share group {group.name!r}: the destination has no share groups"
+            run.lacks(text, is_usual=True)
             continue
         moved = {
             each: OffsetAndMetadata(copies[each].translate(committed.offset), committed.metadata)

@@ -11,11 +11,14 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from ..client.errors import KafkaError
-from ..tasks.admin.copying import QueueDestination
+from ..tasks.admin.copying import CopyResult, QueueDestination
 from ..tasks.admin.state import QueueState
 from ..tasks.admin.stored import StoredQueue
+from .creating import warn_of_retention
 from .groups import read_groups, write_groups
+from .missing import check_groups
 from .run import CopyFailed, Run
+from .transactions import describe_held_back, held_back, wait_for_transactions
 
 STATES: Final = ("waiting", "delayed", "retrying", "parked", "dead", "cancelled", "finished")
 TIMEOUT_MS: Final = 30_000
@@ -45,38 +48,64 @@ async def copy_queues(run: Run, topics: Sequence[str], show: Show) -> int:
 
 
 async def _checked(run: Run, topic: str, clients: AsyncExitStack) -> QueueDestination:
-    source = StoredQueue(topic, **run.source.options, request_timeout_ms=TIMEOUT_MS)
-    target = QueueDestination(source, **run.destination.options, request_timeout_ms=TIMEOUT_MS)
+    source = StoredQueue(topic, **run.source.client_options, request_timeout_ms=TIMEOUT_MS)
+    target = QueueDestination(
+        source, **run.destination.client_options, request_timeout_ms=TIMEOUT_MS
+    )
     for each in source, target:
         await clients.enter_async_context(each)
     with _failing("nothing was copied: {}"):
         await target.check()
+        # A job of the earlier copy may have moved behind the transaction, so a part is not enough.
+        ends = {name: offsets.stop for name, offsets in source.offsets.items()}
+        if await held_back(run.source, ends):
+            if blocked := await wait_for_transactions(run, ends, TIMEOUT_MS / 1000):
+                raise ValueError(describe_held_back(run, blocked))
+            await target.check()  # Both sides may have changed meanwhile.
     return target
 
 
 async def _copy(run: Run, target: QueueDestination, show: Show) -> int:
-    source, name = target.source, target.name
-    if source.worker_count:
-        run.warn(
-            f"queue {name} still has workers at the source, so the copy may lack or repeat jobs: "
-            "stop all workers, and run this command again"
-        )
-    with _failing(f"the copy of queue {name} is incomplete: {{}}; run the command again"):
-        result = await target.copy(partial(run.progress, f"records of {name}"))
-        original = await _contents(source, result.source)
-        show(original, await _contents(target, result.destination))
-    for topic in set(original.state.dead_letter_topics).difference(source.owned):
-        run.warn(f"brokers write dead letters of queue {name} to {topic}: copy that topic too")
-    if result.has_source_changed and not source.worker_count:
-        run.warn(
-            f"queue {name} has changed at the source during the copy: stop the programs that use "
-            "it, and run this command again"
-        )
+    source, name, owned = target.source, target.name, target.owned
+    had_workers = source.worker_count > 0
+    # The copy itself gives the topics of waiting and delayed jobs unlimited retention.
+    existing = source.topics.keys() & target.topics.keys() - {owned.jobs, owned.delayed}
+    await warn_of_retention(run, await run.source.options_of(existing))
+    result = await _write(run, target)
+    original = await _contents(source, result.source)
+    show(original, await _contents(target, result.destination))
     # Retention may delete receipts at any moment.
     if any(result.source[each] != result.destination[each] for each in STATES[:-1]):
         raise CopyFailed(f"the counts differ: another program uses queue {name} at the destination")
-    others = await read_groups(run.source, list(result.offsets), source.owned.groups)
+    if had_workers or source.worker_count:
+        run.lacks(
+            f"queue {name} still has workers at the source, so the copy may lack or repeat jobs: "
+            "stop all workers, and run this command again"
+        )
+    elif result.has_source_changed:
+        run.lacks(
+            f"queue {name} has changed at the source during the copy: stop the programs that use "
+            "it, and run this command again"
+        )
+    if original.state.is_incomplete_copy:
+        run.lacks(f"queue {name} at the source is itself an incomplete copy: finish or resume it")
+    run.letter_topics.update(set(original.state.dead_letter_topics).difference(owned))
+    others = await read_groups(run.source, list(result.offsets), owned.groups)
+    await check_groups(run, others, others)
     return await write_groups(run, others, result.offsets)
+
+
+async def _write(run: Run, target: QueueDestination) -> CopyResult:
+    name = target.name
+    try:
+        with _failing(f"the copy of queue {name} stopped: {{}}; run the command again"):
+            return await target.copy(partial(run.progress, f"records of {name}"))
+    finally:  # Also after Ctrl-C.
+        if target.is_incomplete:
+            run.warn(
+                f"the copy of queue {name} is incomplete: the destination keeps the jobs of the "
+                "last copy, and the queue there stays paused until a run of this command succeeds"
+            )
 
 
 async def _contents(side: StoredQueue, jobs: Counter[str]) -> Contents:

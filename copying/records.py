@@ -1,6 +1,7 @@
 """Copies the records of topics to the same partitions, and saves the progress.
 
-Every record keeps its key, value, headers and timestamp; null stays null.
+Every record keeps its key, value, headers and timestamp; null stays null. Each topic is compressed
+with the codec of most of its compressed records so far, so its consumers need no other codec.
 
 The producer stops at the first record that the destination refuses. So the records written since
 the progress was saved are the next ones of the source, and a copy resumes after as many records. It
@@ -8,6 +9,7 @@ compares the last one, because the source may have deleted some of them meanwhil
 does so too: after a power failure, the source may have new records at offsets that were copied.
 """
 
+from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from itertools import groupby
@@ -21,6 +23,8 @@ from ..client.produce.in_flight import InFlight
 from ..client.producer import Producer
 from ..client.reading import Reader
 from ..client.record import ConsumerRecord, OffsetAndMetadata
+from ..protocol.batch import BatchHeader
+from ..protocol.compression import CompressionType
 from ..protocol.topic_partition import TopicPartition
 from .groups import Groups
 from .progress import COPY_GROUP, CopyProgress, PartitionCopy, progress_in
@@ -57,6 +61,10 @@ class RecordCopier:
         self._last_written: Records = {}
         """The last records of an earlier copy, until they are compared."""
         self._total = self._saved_count = 0
+        self._codecs = Counter[int]()
+        """For each codec, the compressed records of the current topic that were fetched."""
+        self._producers: dict[int, Producer] = {}
+        self._last_codec = 0
         self._closing = AsyncExitStack()
         self._in_flight = InFlight()
         self._last: dict[TopicPartition, Delivery] = {}
@@ -69,10 +77,10 @@ class RecordCopier:
         self._source_ids = await source_ids(self._run.source, {each.topic for each in partitions})
         starts = await self._reader.beginning_offsets(partitions)
         ends = await self._reader.end_offsets(partitions)
-        written = await destination.list_offsets(dict.fromkeys(partitions, LATEST))
+        written = await destination.offsets_at(partitions, LATEST)
         saved = await destination.list_group_offsets(COPY_GROUP, partitions)
         for name in partitions:
-            end = written[name].offset
+            end = written[name]
             progress = self._checked(name, saved.get(name), end) or CopyProgress(starts[name], end)
             if ends[name] < progress.source:
                 raise _cannot_resume(name)
@@ -116,7 +124,6 @@ class RecordCopier:
     async def copy(self) -> None:
         """Copy the records; raises CopyFailed, for example if the destination refuses one."""
         async with self._closing:  # A producer sends its last records when it is closed.
-            self._producer = await self._start_producer()
             try:
                 await self._save()  # Marks the topics at the destination as written by a copy.
                 for _, partitions in groupby(self.copies, lambda name: name.topic):
@@ -133,11 +140,13 @@ class RecordCopier:
     async def _copy_topic(self, partitions: list[TopicPartition]) -> None:
         reader = self._reader
         reader.assign(partitions)
+        reader.watch_batches(self._count_codec)
+        self._codecs.clear()
         for name in partitions:
             reader.seek(name, self._to_read[name].start)
         while partitions := [name for name in partitions if not await self._stop_at_end(name)]:
             for name, records in (await reader.getmany(POLL_MS, POLL_RECORDS)).items():
-                await self._write(self._producer, name, records)
+                await self._write(await self._producer(), name, records)
             if self._total:
                 self._run.progress("records copied", min(self.count, self._total), self._total)
             if self.count - self._saved_count >= SAVE_EVERY_RECORDS:
@@ -149,9 +158,24 @@ class RecordCopier:
             self._reader.pause(name)
         return is_copied
 
-    async def _start_producer(self) -> Producer:
+    def _count_codec(self, header: BatchHeader) -> None:
+        if header.compression:
+            self._codecs[header.compression] += header.record_count
+
+    async def _producer(self) -> Producer:
+        """Return the producer with the codec for the next records."""
+        codec = max(self._codecs, key=self._codecs.__getitem__, default=0)
+        if codec != self._last_codec:
+            await self._settle()  # Otherwise the records of two producers could change places.
+            self._last_codec = codec
+        if codec not in self._producers:
+            self._producers[codec] = await self._start_producer(codec)
+        return self._producers[codec]
+
+    async def _start_producer(self, codec: int) -> Producer:
         producer = Producer(
-            **self._run.destination.options,
+            **self._run.destination.client_options,
+            compression_type=CompressionType(codec).name,
             batch_size_bytes=BATCH_BYTES,
             enable_gapless_guarantee=True,  # An interrupted copy resumes after the last record.
             max_request_bytes=MAX_RECORD_BYTES,
@@ -188,11 +212,15 @@ class RecordCopier:
         if written is not None and _content(written) != _content(record):
             raise _cannot_resume(partition)
 
-    async def _save(self) -> None:
-        """Wait for all acknowledgements, then store the progress; raises the error of a record."""
+    async def _settle(self) -> None:
+        """Wait for all acknowledgements; raises the error of a record."""
         await self._in_flight.settle(0)
         if self._in_flight.first_error is not None:
             raise self._in_flight.first_error
+
+    async def _save(self) -> None:
+        """Store the progress, once the destination has acknowledged all records."""
+        await self._settle()
         for partition, delivery in self._last.items():
             if (await delivery).offset != self.copies[partition].progress.destination - 1:
                 raise CopyFailed(
@@ -209,7 +237,7 @@ class RecordCopier:
 
 async def _last_records(side: Side, ends: Mapping[TopicPartition, int]) -> Records:
     """Return the last record before each end offset, unless it was deleted."""
-    consumer = Consumer(**side.options, request_timeout_ms=side.timeout_ms)
+    consumer = Consumer(**side.client_options, request_timeout_ms=side.timeout_ms)
     found: Records = {}
     async with consumer:
         consumer.assign(list(ends))

@@ -10,12 +10,16 @@ from typing import Final, NamedTuple
 
 from ..client.admin import ConfigChange, ConfigResource
 from ..client.administration.remedy import Remedy, naming
+from ..client.network.requests import LATEST
 from ..protocol.acl_command import grant
-from .creating import create_topics
+from .creating import create_topics, warn_of_retention
 from .groups import read_groups, write_groups
+from .missing import check_groups
+from .options import has_policy
 from .progress import COPY_GROUP
 from .records import RecordCopier
 from .run import Run, Side
+from .transactions import wait_for_transactions
 
 TIMESTAMP_TYPE: Final = "message.timestamp.type"
 
@@ -42,20 +46,23 @@ async def copy_topics(run: Run, names: Sequence[str]) -> CopiedTopics:
 
 async def _copy(run: Run, names: Sequence[str]) -> CopiedTopics:
     partitions = await run.source.partitions_of(names)
-    configs = await run.source.configs_of(names)
-    await create_topics(run, configs)
+    options = await run.source.options_of(names)
+    await create_topics(run, options)
+    await wait_for_transactions(run, await run.source.offsets_at(partitions, LATEST))
     groups = await read_groups(run.source, partitions)
-    compacted = {e for e in names if "compact" in (configs[e]["cleanup.policy"].value or "")}
-    timestamp_types = {name: configs[name][TIMESTAMP_TYPE].value for name in names}
+    compacted = {name for name in names if has_policy(options[name], "compact")}
+    timestamp_types = {name: options[name][TIMESTAMP_TYPE] for name in names}
     async with run.source.reader() as reader:
         copier = RecordCopier(run, reader)
         await copier.prepare(partitions, groups, compacted)
+        await warn_of_retention(run, options)
         await _set_timestamp_types(run.destination, dict.fromkeys(names, "CreateTime"))
         try:
             await copier.copy()
         finally:
             await _set_timestamp_types(run.destination, timestamp_types)
     group_count = await write_groups(run, groups, copier.copies)
+    await check_groups(run, groups, await read_groups(run.source, partitions))
     return CopiedTopics(copier.count, len(partitions), group_count)
 
 
@@ -63,8 +70,8 @@ async def _set_timestamp_types(destination: Side, wanted: Mapping[str, str | Non
     """Set the timestamp type of topics: with LogAppendTime, brokers replace timestamps."""
     changes = {
         ConfigResource.topic(name): [ConfigChange(TIMESTAMP_TYPE, wanted[name])]
-        for name, configs in (await destination.configs_of(wanted)).items()
-        if configs[TIMESTAMP_TYPE].value != wanted[name]
+        for name, options in (await destination.options_of(wanted)).items()
+        if options[TIMESTAMP_TYPE] != wanted[name]
     }
     if changes:
         await destination.incremental_alter_configs(changes)

@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from ..client.admin import AdminClient
 from ..client.administration.positions import find_group, is_share_group
+from ..client.delay.steps import STEP_COUNT
 from ..client.group.offsets import CommittedOffsets, OffsetAndMetadata
 from ..client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp, epoch_end_offsets
 from ..client.work.partitions.finished import decode
@@ -79,6 +80,20 @@ async def progress_in(
         return Progress(first, min(start, end), end, max(count, 0))
 
     return {name: progress(name) for name in names}
+
+
+async def first_unmoved(admin: AdminClient, delay_topic: str) -> dict[TopicPartition, int]:
+    """Return for each step of a delay topic the first offset that no worker has moved on.
+
+    A commit is ignored if its metadata names another topic id. Raises KafkaError.
+    """
+    [topic] = await admin.describe_topics([delay_topic])
+    steps = [TopicPartition(delay_topic, each.index) for each in topic.partitions[:STEP_COUNT]]
+    firsts = await admin.list_offsets(dict.fromkeys(steps, EARLIEST))
+    commits = await admin.list_group_offsets(delay_topic, steps)
+    own = {name: each for name, each in commits.items() if each.metadata in ("", topic.id.hex())}
+    moved = await without_lost(admin, own, await admin.list_offsets(dict.fromkeys(own, LATEST)))
+    return {name: max(each.offset, moved.get(name, each).offset) for name, each in firsts.items()}
 
 
 async def without_lost(

@@ -5,11 +5,11 @@ from typing import Final
 
 import click
 
+from ...copying.missing import report
 from ...copying.plan import make_plan
 from ...copying.queues import STATES, Contents, copy_queues
 from ...copying.run import CopyFailed, Run, Side
 from ...copying.topics import copy_topics
-from ...registry.topic import TOPIC as SCHEMAS_TOPIC
 from .. import command
 from ..client_config import ClientConfig, client_config_option, config_of
 from ..command import Bootstrap
@@ -31,16 +31,28 @@ WIDTH: Final = 120
     help="Address of one or more brokers of the destination.",
 )
 @client_config_option("--to-client-config", "The same as --client-config, for the destination.")
+@click.option(
+    "--final",
+    "is_final",
+    is_flag=True,
+    help="For the last run of a move: wait for open transactions, copy delayed records too, and "
+    "fail if anything is missing.",
+)
 @command.cluster_options
 @click.pass_context
 def copy(
-    context: click.Context, names: tuple[str, ...], destination: str | None, bootstrap: Bootstrap
+    context: click.Context,
+    names: tuple[str, ...],
+    destination: str | None,
+    is_final: bool,
+    bootstrap: Bootstrap,
 ) -> None:
     """Copy topics and group offsets to another cluster.
 
     Missing topics are created with the same partitions and options. Run the command again to resume
     an interrupted copy, or to add the records written since. Until the last copy has finished,
-    nothing else may write to the topics at the destination.
+    nothing else may write to the topics at the destination. The command ends with what the
+    destination still lacks.
 
     The topic of a task queue, minikafka-queue.NAME, stands for the whole queue: its jobs in all
     states, its pause, schedules and hooks. Stop its workers first.
@@ -48,13 +60,14 @@ def copy(
     \b
     Examples:
       minikafka topic copy orders payments --to kafka.example.com:9092
+      minikafka topic copy orders payments --to kafka.example.com:9092 --final
       minikafka topic copy orders --to-client-config cloud.properties
       minikafka topic copy minikafka-queue.mail --to kafka.example.com:9092
     """
     sides = _sides(bootstrap, destination, config_of(context, "--to-client-config"))
     source, target = (Side(e.servers, e.connector, command.REQUEST_TIMEOUT_MS) for e in sides)
     with progress_reporter() as reporter:
-        run = Run(source, target, reporter.say, _warn, reporter.progress)
+        run = Run(source, target, reporter.say, _warn, reporter.progress, is_final)
         command.run_until_terminated(_connect_and_copy(run, sorted(set(names))))
 
 
@@ -97,12 +110,7 @@ async def _copy(run: Run, names: list[str]) -> None:
             f"copied {counted(records, 'record')} in {counted(partitions, 'partition')}, "
             f"and the offsets of {counted(groups, 'group')}"
         )
-        ours, theirs = await run.source.list_topics(), await run.destination.list_topics()
-        if SCHEMAS_TOPIC in ours and SCHEMAS_TOPIC not in theirs:
-            run.say(
-                f"the destination has no topic {SCHEMAS_TOPIC}: copy it too, unless a Schema "
-                "Registry there knows the ids in these records"
-            )
+    await report(run, plan.topics)
 
 
 def _show_queue(run: Run, source: Contents, destination: Contents) -> None:

@@ -232,3 +232,9 @@ def _entry(config: DescribeConfigsResourceResult) -> ConfigEntry:
         ),
         documentation=config.documentation or None,
     )
+
+
+def own_values(configs: Mapping[str, ConfigEntry]) -> dict[str, str]:
+    """Return the values that a topic or a group sets itself, and does not inherit from brokers."""
+    own = ConfigSource.DYNAMIC_TOPIC_CONFIG, ConfigSource.DYNAMIC_GROUP_CONFIG
+    return {name: each.value or "" for name, each in configs.items() if each.source in own}

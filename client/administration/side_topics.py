@@ -185,24 +185,34 @@ def durable_configs(replica_count: int, defaults: Mapping[str, str | None]) -> d
     return wanted
 
 
+async def default_configs(
+    network: Network, name: str, replica_count: int, timeout_ms: int
+) -> dict[str, str | None] | None:
+    """Return the configs that a new topic would get, from a dry run (KIP-525).
+
+    Returns None if the cluster would refuse the topic. Raises KafkaError if a retry may help.
+    """
+    new = CreateTopicsRequestTopic(
+        name=name, num_partitions=1, replication_factor=replica_count, assignments=[], configs=[]
+    )
+    request = CreateTopicsRequest(topics=[new], timeout_ms=timeout_ms, validate_only=True)
+    [result] = (await network.request(request, CreateTopicsResponse, timeout_ms, CONTROLLER)).topics
+    if not result.error_code:
+        return {each.name: each.value for each in result.configs or ()}
+    if (error := KafkaError.of(result.error_code, result.error_message)).retriable:
+        raise error
+    return None
+
+
 async def _most_durable(network: Network, name: str, timeout_ms: int) -> tuple[int, dict[str, str]]:
-    """Return the replicas and the `durable_configs` of a new topic, from dry runs (KIP-525).
+    """Return the replicas and the `durable_configs` of a new topic.
 
     Metadata lacks the brokers that are down, although they can get replicas.
     """
     running_count = min(USUAL_REPLICAS, len(network.metadata.brokers))
     for count in range(USUAL_REPLICAS, max(running_count - 1, 1), -1):
-        new = CreateTopicsRequestTopic(
-            name=name, num_partitions=1, replication_factor=count, assignments=[], configs=[]
-        )
-        request = CreateTopicsRequest(topics=[new], timeout_ms=timeout_ms, validate_only=True)
-        [result] = (
-            await network.request(request, CreateTopicsResponse, timeout_ms, CONTROLLER)
-        ).topics
-        if not result.error_code:
-            return count, durable_configs(count, {e.name: e.value for e in result.configs or ()})
-        if (error := KafkaError.of(result.error_code, result.error_message)).retriable:
-            raise error
+        if (defaults := await default_configs(network, name, count, timeout_ms)) is not None:
+            return count, durable_configs(count, defaults)
     return running_count, durable_configs(running_count, {})
 
 

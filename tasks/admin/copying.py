@@ -31,11 +31,18 @@ from itertools import groupby
 from typing import Any, Final, NamedTuple
 
 from ...client.admin import ConfigResource, NewTopic
-from ...client.administration.configs import ConfigSource
+from ...client.administration.configs import own_values
 from ...client.administration.durability import keep_all
 from ...client.administration.permissions import DENIED
 from ...client.administration.remedy import add_remedy, naming
-from ...client.administration.side_topics import KEEP_ALL, SideTopic, ensure_topic, look_up
+from ...client.administration.side_topics import (
+    KEEP_ALL,
+    MAX_BYTES,
+    SideTopic,
+    ensure_topic,
+    look_up,
+    room_for,
+)
 from ...client.copies import Copier, CopyProducer
 from ...client.delay.steps import CHANNEL
 from ...client.errors import KafkaTimeout
@@ -107,6 +114,8 @@ class QueueDestination(StoredQueue):
         """
         super().__init__(source.owned.jobs, **options)
         self.source = source
+        self.is_incomplete = False
+        """Whether `copy` has paused the queue, and has not finished."""
         self._copier = Copier(self._new_producer)
         self._new: dict[TopicPartition, NewOffsets] = {}
         self._new_topics: list[SideTopic] = []
@@ -148,9 +157,9 @@ class QueueDestination(StoredQueue):
         for name in self._with_jobs(self):
             async for records in self.read(name):
                 found += self.count(records)
-        copied = self.source.job_offsets
+        copied = _snapshot(self.source)
         await self.source.load()
-        return CopyResult(counts, found, self._new, self.source.job_offsets != copied)
+        return CopyResult(counts, found, self._new, _snapshot(self.source) != copied)
 
     def _check_share_groups(self) -> None:
         group = self.source.group
@@ -220,9 +229,10 @@ class QueueDestination(StoredQueue):
         found = await self.source.describe_configs([*map(ConfigResource.topic, topics)])
         wanted: list[SideTopic] = []
         for name in filter(topics.__contains__, self.owned):
-            entries = found[ConfigResource.topic(name)].values()
-            own = (each for each in entries if each.source == ConfigSource.DYNAMIC_TOPIC_CONFIG)
-            tuning = {each.name: each.value or "" for each in own}
+            configs = found[ConfigResource.topic(name)]
+            tuning = own_values(configs)
+            if (limit := int(configs[MAX_BYTES].value or 0)) > room_for(0):
+                tuning[MAX_BYTES] = str(limit)  # The source may have it from its brokers.
             needed = {key: tuning.pop(key) for key in KEEP_ALL if key in tuning}
             sources = () if name == self.owned.jobs else [self.owned.jobs]
             wanted.append(SideTopic(name, sources, len(topics[name].partitions), needed, tuning))
@@ -266,6 +276,7 @@ class QueueDestination(StoredQueue):
         # Cancellations precede their jobs, because an operator may resume an incomplete copy.
         cancellations = self.source.instructions.cancellations()
         await self._send(pause(since_ms, None), note.encoded(), *cancellations)
+        self.is_incomplete = True
         await self.look()
         return note
 
@@ -278,6 +289,7 @@ class QueueDestination(StoredQueue):
             await self.delete_records(earlier)
         _, since_ms, until_ms = self.source.instructions.pause
         await self._send(Import(note.source, start).encoded(), pause(since_ms, until_ms))
+        self.is_incomplete = False
 
     async def _send(self, *instructions: bytes) -> None:
         if instructions:
@@ -380,6 +392,11 @@ class QueueDestination(StoredQueue):
 
     def _new_producer(self, codec: CompressionName) -> CopyProducer:
         return CopyProducer(codec, **self._options(), batch_size_bytes=BATCH_BYTES, linger_ms=0)
+
+
+def _snapshot(queue: StoredQueue) -> object:
+    """Return a value that changes with the jobs, the pause and the cancellations of a queue."""
+    return queue.job_offsets, queue.instructions.pause, set(queue.instructions.cancelled)
 
 
 def _marked(record: ConsumerRecord) -> ConsumerRecord:

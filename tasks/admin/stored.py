@@ -13,8 +13,7 @@ from ...client.administration import share_offsets
 from ...client.administration.permissions import DENIED, denied_operations
 from ...client.administration.remedy import Remedy
 from ...client.administration.side_topics import look_up
-from ...client.delay.steps import CHANNEL, STEP_COUNT
-from ...client.network.requests import LATEST
+from ...client.delay.steps import CHANNEL
 from ...client.reading import Reader, read_last, read_range
 from ...client.record import ConsumerRecord
 from ...client.work.dead_letters.resend_log import ResendLog
@@ -27,7 +26,7 @@ from ...protocol.topic_partition import TopicPartition
 from ..formats.hook_log import Checkpoint, parse_checkpoint
 from ..formats.instructions import Instructions
 from ..formats.names import owned_by, queue_name
-from ..progress import GroupKind, group_kind, progress_of, without_lost
+from ..progress import GroupKind, first_unmoved, group_kind, progress_of
 from .admin import QueueAdmin, Topics
 from .search import state_of
 
@@ -210,19 +209,10 @@ class StoredQueue(QueueAdmin):
         return lambda records: [each for each in records if each.offset not in done]
 
     async def _skip_moved(self) -> None:
-        """Make `read` skip the delayed jobs that were moved on, according to committed offsets.
-
-        A commit is ignored if its metadata names another topic id.
-        """
-        topic = self.topics[self.owned.delayed]
-        steps = [e for e in self.offsets if e.topic == topic.name and e.partition < STEP_COUNT]
-        commits = await self.list_group_offsets(topic.name, steps)
-        own = {name: e for name, e in commits.items() if e.metadata in ("", topic.id.hex())}
-        ends = await self.list_offsets(dict.fromkeys(own, LATEST))
-        for name, commit in (await without_lost(self, own, ends)).items():
-            offsets = self.offsets[name]
-            if commit.offset <= offsets.stop:
-                self.offsets[name] = range(max(offsets.start, commit.offset), offsets.stop)
+        """Make `read` skip the delayed jobs that were moved on."""
+        for name, start in (await first_unmoved(self, self.owned.delayed)).items():
+            if start <= (end := self.offsets[name].stop):
+                self.offsets[name] = range(start, end)
 
     async def _channel(self) -> Instructions:
         if (found := await self.instructions_of(self.owned.jobs)) is None:

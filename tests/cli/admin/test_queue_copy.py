@@ -97,8 +97,8 @@ class Shop:
         assert outcome.status == 0, outcome.err
         return [json.loads(line) for line in outcome.out.splitlines()]
 
-    def copy_to(self, other: "Shop") -> Outcome:
-        return self._minikafka(*self.copy_arguments(other))
+    def copy_to(self, other: "Shop", *options: str) -> Outcome:
+        return self._minikafka(*self.copy_arguments(other), *options)
 
     def copy_arguments(self, other: "Shop") -> tuple[str, ...]:
         return "topic", "copy", self.owned.jobs, "-b", self.servers, "--to", other.servers
@@ -431,6 +431,7 @@ def test_a_copy_beside_a_worker_warns_and_the_next_one_replaces_it(old, new):
     assert old.copy_to(new).status == 0
     with old.running_worker():
         block_until(lambda: old.calls)
+        assert old.copy_to(new, "--final").status == 1
         status, _, err = old.copy_to(new)
     assert (status, err[:8]) == (0, "warning:")
     old.task.enqueue("late")
@@ -634,6 +635,19 @@ def test_a_destination_without_share_groups_is_refused(old, new, monkeypatch):
     monkeypatch.setattr(QueueDestination, "has_share_groups", False)
     old.task.enqueue("waiting")
     assert_refused(old, new, "share.version")
+
+
+def test_a_queue_is_copied_only_when_its_open_transaction_has_ended(old, new, monkeypatch):
+    monkeypatch.setattr("minikafka.copying.transactions.FINAL_WAIT_S", 0)
+    old.task.enqueue("early")
+    with sync.Producer(bootstrap_servers=old.servers, transactional_id=old.name) as producer:
+        producer.begin_transaction()
+        producer.send_and_wait(old.owned.jobs, old.task.job("late").envelope)
+        assert (old.copy_to(new, "--final").status, new.topics()) == (1, set())
+        producer.commit_transaction()
+    monkeypatch.undo()
+    assert old.copy_to(new, "--final")[::2] == (0, "")
+    assert len(new.jobs()) == 2
 
 
 def test_a_queue_whose_pause_cannot_be_read_is_not_copied(old, new, monkeypatch):
