@@ -230,7 +230,7 @@ class ShortcutWait:
 
 def _start(frame: memoryview, end: int) -> bytes:
     """Return the bytes up to `end` without the correlation id: equal in similar requests."""
-    return bytes(frame[:_VERSION_END]) + frame[_CORRELATION_ID_END:end]
+    return frame[:_VERSION_END].tobytes() + frame[_CORRELATION_ID_END:end]
 
 
 def _length_position(frame: memoryview, request: ProduceRequest, is_flexible: bool) -> int:
@@ -253,7 +253,7 @@ def _batch(frame: memoryview, position: int, is_flexible: bool) -> memoryview | 
         else:
             length, position = decode_compact_length(frame, position)
             end -= len(_TAGS)
-            if bytes(frame[end:]) != _TAGS:
+            if frame[end:].tobytes() != _TAGS:
                 return None
         if length != end - position or frame[position + ATTRIBUTES_LOW_BYTE] & TRANSACTIONAL_BIT:
             return None
