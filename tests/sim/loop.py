@@ -16,7 +16,9 @@ from contextlib import suppress
 from itertools import count, groupby
 from random import Random
 from typing import Any, NoReturn
+from unittest.mock import patch
 
+from minikafka.client.consume.idle_members import LocalMember
 from minikafka.client.lifecycle.process_end import sigterm
 
 from .network import Network
@@ -106,6 +108,11 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         raise RuntimeError("a simulation has no signals")
 
     # Iterations
+
+    def run_forever(self) -> None:
+        # The consumers of different simulated processes would regard themselves as one program's.
+        with patch.object(LocalMember, "_watch", lambda *_: None):
+            super().run_forever()
 
     def _run_once(self) -> None:
         ready, ran = self._ready, dict[Process, None]()  # type: ignore[attr-defined]
