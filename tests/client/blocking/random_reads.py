@@ -16,6 +16,8 @@ from collections import Counter
 from operator import length_hint
 from random import Random
 
+import gevent
+
 from minikafka import KafkaError, KafkaTimeout, NewTopic, TopicPartition
 from minikafka.client.blocking import lending
 from minikafka.sync import AdminClient, Consumer, Producer
@@ -35,11 +37,14 @@ class Interrupt(BaseException):
     """Stands for KeyboardInterrupt."""
 
 
-def interrupt_a_read(_, frame) -> None:
+def interrupt_a_read(_signal, frame) -> None:
     """Raise in the caller's part of a read, and with gevent also while the loop decodes a loan."""
     codes = {Consumer.getone.__code__, lending.LendingConsumer._offer_after.__code__}
-    if any(each.f_code in codes for each, _ in traceback.walk_stack(frame)):
-        raise Interrupt
+    for each, _ in traceback.walk_stack(frame):
+        if each.f_globals.get("__package__") == "gevent":
+            return  # An exception inside gevent's locks can leave their timer running.
+        if each.f_code in codes:
+            raise Interrupt
 
 
 class Run:
@@ -74,10 +79,13 @@ class Run:
         self.producer.send_many(self.topic, values, partition=name.partition)[-1].result()
         self.ends[name] += count
 
-    def read(self, consumer: Consumer) -> TopicPartition | None:
+    def read(
+        self, consumer: Consumer, limit: gevent.Timeout | None = None
+    ) -> TopicPartition | None:
         """Check the next record, if there is one, and return its partition."""
         try:
-            record = consumer.getone(2)
+            with limit or contextlib.nullcontext():
+                record = consumer.getone(2)
         except KafkaTimeout:
             return None
         except Interrupt:
@@ -104,9 +112,15 @@ class Run:
                 return name
 
     def interrupt(self, _: TopicPartition) -> None:
+        """Interrupt a read by a signal; with gevent, half of the time by ending its wait."""
         count = self.counts["interrupted reads"]
+        ends_wait = self.first.background.is_green and self.random.random() < 0.5
         while self.counts["interrupted reads"] == count:
-            signal.setitimer(signal.ITIMER_REAL, 10 ** self.random.uniform(-5.5, -3))
+            delay_s = 10 ** self.random.uniform(-5.5, -3)
+            if ends_wait:
+                self.read(self.first, gevent.Timeout(delay_s, Interrupt()))
+                continue
+            signal.setitimer(signal.ITIMER_REAL, delay_s)
             self.read(self.first)
             while signal.getitimer(signal.ITIMER_REAL)[0]:
                 self.read(self.first)
