@@ -506,6 +506,8 @@ replicas. Then it writes 50 records one after the other, with each value of `ack
 # %%
 from confluent_kafka.admin import AdminClient, NewTopic
 
+if earlier := globals().get("cluster"):  # from an earlier run of this cell
+    earlier.close()
 cluster = BrokerCluster("-c", "broker.session.timeout.ms=1500")
 admin = AdminClient({"bootstrap.servers": cluster.bootstrap_servers, "log_level": 0})
 topic = NewTopic("orders", 1, 3, config={"min.insync.replicas": "2"})

@@ -352,6 +352,8 @@ from minikafka import Cluster, NewTopic
 from minikafka.sync import AdminClient
 from minikafka.sync import Cluster as BlockingCluster
 
+if earlier := globals().get("brokers"):  # from an earlier run of this cell
+    earlier.close()
 brokers = BrokerCluster("-c", "broker.session.timeout.ms=1500")
 with AdminClient(bootstrap_servers=brokers.bootstrap_servers) as admin:
     admin.create_topics([NewTopic("orders", 3, 3, {"min.insync.replicas": "2"})])

@@ -46,6 +46,8 @@ with the controller address of one of the first three.
 
 
 # %%
+if earlier := globals().get("cluster"):  # from an earlier run of this cell
+    earlier.close()
 cluster = BrokerCluster(
     "-c", "log.verify.interval.ms=1000", "-c", "offsets.topic.num.partitions=4", has_metrics=True
 )

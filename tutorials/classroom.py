@@ -22,7 +22,7 @@ from collections.abc import Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cache
 from pathlib import Path
-from typing import ClassVar, Final
+from typing import Final
 
 from ..client.work.runners import Threads
 from ..hosting.side_server import CannotServe
@@ -53,7 +53,7 @@ class Broker(BrokerProcess):
         """Start the broker; `options` are those of `minikafka serve`."""
         super().__init__(*options, data_dir=disk_directory() / "data")
         atexit.register(self.close)
-        self.start()
+        self.__enter__()  # Unlike `start`, this leaves no process after an interrupt.
 
     @property
     def address(self) -> tuple[str, int]:
@@ -66,19 +66,13 @@ class Broker(BrokerProcess):
 
 
 class BrokerCluster(Cluster):
-    """A running cluster of three brokers. It replaces the one from an earlier run of its cell."""
-
-    _latest: ClassVar[dict[tuple[str, ...], Cluster]] = {}
-    """The latest cluster with each set of options."""
+    """A running cluster of three brokers."""
 
     def __init__(self, *options: str, has_metrics: bool = False) -> None:
         """Start the brokers; `options` are those of `minikafka serve`."""
-        if earlier := self._latest.get(options):
-            earlier.close()
         super().__init__(*options, data_dir=disk_directory(), has_metrics=has_metrics)
-        self._latest[options] = self
         atexit.register(self.close)
-        self.start()
+        self.__enter__()  # Unlike `start`, this leaves no process after an interrupt.
 
 
 def wait_for_assignment(members: Mapping[str, Consumer], partitions: int) -> dict[str, list[int]]:

@@ -51,14 +51,23 @@ def _interrupt(_number: int, frame: FrameType | None) -> None:
     stack = [each for each, _ in traceback.walk_stack(frame)]
     names = [each.f_code.co_name for each in stack]
     if ("<module>", "run_code") in pairwise(names):  # IPython runs a statement of the cell.
-        imports = [each for each in stack if each.f_code.co_name == "_find_and_load"]
-        if not imports:
+        awaited = next(filter(_has_to_finish, reversed(stack)), None)
+        if awaited is None:
             raise KeyboardInterrupt
-        # After half an import, a package such as NumPy cannot be imported again in this process.
-        sys.setprofile(partial(_interrupt_after, imports[-1]))
+        sys.setprofile(partial(_interrupt_after, awaited))
     elif "run_ast_nodes" in names:  # IPython is between two statements.
         sys.setprofile(_interrupt_next_call)
     # Otherwise the cell has finished, and IPython is showing its figures.
+
+
+def _has_to_finish(call: FrameType) -> bool:
+    """Return whether a call is an import or belongs to Matplotlib.
+
+    After half an import, a package such as NumPy cannot be imported again in this process.
+    Matplotlib's C++ code turns KeyboardInterrupt into other errors.
+    """
+    module = call.f_globals.get("__name__", "")
+    return call.f_code.co_name == "_find_and_load" or module.startswith("matplotlib.")
 
 
 def _interrupt_after(awaited: FrameType, frame: FrameType, event: str, _: object) -> None:

@@ -27,12 +27,23 @@ queue = Queue("jobs", bootstrap_servers=Broker().bootstrap_servers, partitions=1
 queue.task(stop).enqueue()
 run_worker(queue, jobs=2)
 """
+DRAWING = """
+from matplotlib.path import Path
+from matplotlib.transforms import Affine2D
+
+class Stopping(Affine2D):
+    def frozen(self): return self
+    def get_matrix(self): stop(); return super().get_matrix()
+
+Path.unit_rectangle().contains_point((0, 0), Stopping())
+"""
 STOPPED = (
     "stop()",
     "stop(); await asyncio.Future()",
     "import slow",
     "import endless",
     "weakref.finalize(set(), stop)",
+    DRAWING,
     WORKER,
 )
 
