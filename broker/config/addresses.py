@@ -33,6 +33,8 @@ CONTROL_PORT_DISTANCE = 10_000
 LAST_PORT = 65_535
 PLAINTEXT: Final = "PLAINTEXT"
 """The default security protocol. The listener that --listen opens has the name of its protocol."""
+IPV4_LOOPBACK: Final = "127.0.0.1"
+IPV6_LOOPBACK: Final = "::1"
 _LISTENER = re.compile(r"([\w.-]+)://(\[[^\]]+\]|[^:\[\]]*):(\d{1,5})", re.ASCII)
 _REPLACED_OPTIONS = {
     "listen": "listeners",
@@ -70,6 +72,15 @@ def client_address(config: BrokerConfig) -> Address:
     """Return the address of the first listener for clients; raises ConfigError."""
     _, host, port = client_listeners(config)[0]
     return host, port
+
+
+def adds_ipv6_loopback(config: BrokerConfig) -> bool:
+    """Return whether the listener on 127.0.0.1 also accepts clients on ::1; raises ConfigError.
+
+    The name localhost often stands for both, and kcat gives up if the first one refuses it. The
+    option `listeners` is taken literally, because it can give ::1 to another listener.
+    """
+    return not config.listeners and client_address(config)[0] == IPV4_LOOPBACK
 
 
 def inter_broker_listener(config: BrokerConfig) -> str:
@@ -317,4 +328,4 @@ def _warn_of_unused_security(config: BrokerConfig, protocols: set[str]) -> None:
 def local_address(address: Address) -> Address:
     """Return the address at which programs on this machine reach a listener."""
     host, port = address
-    return {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host), port
+    return {"0.0.0.0": IPV4_LOOPBACK, "::": IPV6_LOOPBACK}.get(host, host), port

@@ -1,7 +1,9 @@
 """The port for clients: accepts connections, and limits their number, memory and time."""
 
 import asyncio
+import errno
 import logging
+import os
 from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -10,7 +12,16 @@ from typing import TYPE_CHECKING, TypeVar
 from ...transport.closed_peers import closed_peers
 from ...transport.descriptors import first_refused_descriptor
 from ...transport.framing import FrameBuffers
-from ..config.addresses import PLAINTEXT, control_listener, secure_listeners, security_protocol
+from ..config.addresses import (
+    IPV4_LOOPBACK,
+    IPV6_LOOPBACK,
+    PLAINTEXT,
+    adds_ipv6_loopback,
+    client_listeners,
+    control_listener,
+    secure_listeners,
+    security_protocol,
+)
 from ..config.broker import BrokerConfig
 from ..requests.context import Context
 from ..requests.dispatcher import Dispatcher
@@ -94,6 +105,8 @@ class Server:
             backlog=BACKLOG,
             start_serving=False,
         )
+        if not server.sockets:  # asyncio skips an address if the machine lacks its family.
+            raise OSError(errno.EAFNOSUPPORT, os.strerror(errno.EAFNOSUPPORT))
         self._listeners.append(server)
         return server.sockets[0].getsockname()[:2]
 
@@ -104,9 +117,20 @@ class Server:
             await self.admission.open(context.controller)
         for listener in self._listeners:
             await listener.start_serving()
+        if self._listeners and adds_ipv6_loopback(context.config):
+            await self._add_ipv6_loopback()
         self._sweep = self._loop.call_later(
             SWEEP_INTERVAL_S, guarded(self._sweep_connections, "closing idle connections")
         )
+
+    async def _add_ipv6_loopback(self) -> None:
+        """Let the only listener accept clients on ::1 too, if its port is available there."""
+        port = self._listeners[0].sockets[0].getsockname()[1]
+        try:
+            await self.bind(IPV6_LOOPBACK, port, client_listeners(self.context.config)[0].name)
+            await self._listeners[-1].start_serving()
+        except OSError as error:
+            log.debug("not listening on [%s]:%d: %s", IPV6_LOOPBACK, port, error)
 
     def connect(self, listener: str = PLAINTEXT) -> asyncio.BufferedProtocol:
         """Return the protocol for a new socket of this listener."""
@@ -132,6 +156,11 @@ class Server:
         """Register a new connection; False if there are too many, or too few file descriptors."""
         if self._is_closed:  # The event loop has accepted the connection just before.
             return False
+        session = connection.session
+        if session.local_address[0] == IPV6_LOOPBACK and adds_ipv6_loopback(self.context.config):
+            # ACLs and the advertised address must not depend on how a client resolves localhost.
+            session.peer_host = IPV4_LOOPBACK
+            session.local_address = IPV4_LOOPBACK, session.local_address[1]
         count, limit = len(self._connections), self.context.config.max_connections
         has_descriptor = connection.descriptor < self.refused_from
         is_full = count >= limit or not has_descriptor
