@@ -125,15 +125,21 @@ def option_rules(config_class: type) -> Mapping[str, OptionRule]:
     }
 
 
+def rule_of(config_class: type, name: str) -> OptionRule:
+    """Return the rule of an option; raises ConfigError, with the class's KAFKA_UNKNOWN if any."""
+    rules = option_rules(config_class)
+    if name not in rules:
+        phrase = getattr(config_class, "KAFKA_UNKNOWN", "").format(name=name[:_LONGEST_SHOWN])
+        raise ConfigError(phrase + unknown_option(name, rules))
+    return rules[name]
+
+
 def read_options(config_class: type, values: Mapping[str, str | None]) -> dict[str, Any]:
     """Convert texts by option name into arguments for `config_class`; raises ConfigError."""
-    rules = option_rules(config_class)
-    arguments: dict[str, Any] = {}
-    for name, text in values.items():
-        if name not in rules:
-            raise ConfigError(unknown_option(name, rules))
-        arguments[field_name(name)] = _read(name, text, rules[name])
-    return arguments
+    return {
+        field_name(name): _read(name, text, rule_of(config_class, name))
+        for name, text in values.items()
+    }
 
 
 def canonical_texts(config_class: type, values: Mapping[str, str | None]) -> dict[str, str]:

@@ -22,6 +22,9 @@ _THROTTLED_REPLICAS = Form(
 class TopicConfig:
     """The options of a topic; those that it does not set have the broker's values."""
 
+    KAFKA_UNKNOWN = "Unknown topic config name: {name}; "
+    """The start of the error for an unknown option. Test suites look for these words of Kafka."""
+
     cleanup_policy: str = inherited(BrokerConfig, "log.cleanup.policy")
     compression_gzip_level: int = inherited(BrokerConfig, "compression.gzip.level")
     compression_lz4_level: int = inherited(BrokerConfig, "compression.lz4.level")

@@ -32,8 +32,8 @@ from ..config.options import (
     option_rules,
     option_text,
     read_valid_options,
+    rule_of,
     shown,
-    unknown_option,
 )
 from ..config.topic import TopicConfig
 from ..metadata.image import ALL_BROKERS, Image
@@ -220,10 +220,7 @@ def _new_text(resource: _Resource, change: OptionChange) -> str | None:
 
 
 def _changed_list(resource: _Resource, change: OptionChange) -> str:
-    rules = option_rules(resource.config_class)
-    rule = rules.get(change.name)
-    if rule is None:
-        raise ConfigError(unknown_option(change.name, rules))
+    rule = rule_of(resource.config_class, change.name)
     if not rule.is_list:
         raise ConfigError(f"option {change.name!r} is not a list: use SET, not APPEND or SUBTRACT")
     before = _elements(resource.texts.get(change.name, option_text(rule.default)))
