@@ -1,7 +1,7 @@
 """`minikafka events`: shows what the nodes of a cluster have decided recently, and why.
 
-    2026-01-01 12:30:01.123 node 1 | broker 3 is fenced: ...
-    2026-01-01 12:30:01.125 node 2 | orders-0: broker 2 is the new leader in epoch 1, because ...
+    2026-01-01 12:30:01.123+09:00 node 1 | broker 3 is fenced: ...
+    2026-01-01 12:30:01.125+09:00 node 2 | orders-0: broker 2 is the new leader in epoch 1, ...
 
 The events are the latest log lines of all nodes, merged by time.
 """
@@ -9,7 +9,7 @@ The events are the latest log lines of all nodes, merged by time.
 import asyncio
 import dataclasses
 import json
-import time
+from datetime import UTC, datetime
 from typing import Final
 
 import click
@@ -88,13 +88,13 @@ def _show(event: NodeEvent, source: bool, output: str) -> None:
     if output == "json":
         click.echo(json.dumps({**dataclasses.asdict(event), "chapter": chapter}))
         return
-    seconds, ms = divmod(event.timestamp_ms, 1000)
-    local_time = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(seconds))
+    moment = datetime.fromtimestamp(event.timestamp_ms / 1000, UTC).astimezone()
+    local_time = moment.isoformat(" ", "milliseconds")
     level = "" if event.level in ("info", "debug") else f"{event.level.upper()} "
     click.secho(
-        f"{local_time}.{ms:03d} node {event.node_id} | {level}{printable(event.text)}",
+        f"{local_time} node {event.node_id} | {level}{printable(event.text)}",
         fg=COLOURS.get(event.level, "red"),
     )
     if source:
         subject = "" if chapter is None else f", chapter {chapter} of the tutorials"
-        click.secho(f"{'':24}{event.file}:{event.line}{subject}", fg="bright_black")
+        click.secho(f"{'':{len(local_time)}} {event.file}:{event.line}{subject}", fg="bright_black")

@@ -9,4 +9,5 @@ record_format   records as text
 decoded         records of Schema Registry serializers as JSON
 encoded         the schemas with which `produce` writes such records
 start_position  parses positions such as `end` and `@2026-01-31`
+position_option the same for an option, with a warning about time zones
 """

@@ -36,8 +36,9 @@ from .. import command
 from ..command import Bootstrap
 from ..failure import INTERRUPTED, Failure
 from ..terminal import completion
+from .position_option import read_position
 from .record_format import DEFAULT_FORMAT, Formatter, json_line, parse_format
-from .start_position import GRAMMAR, parse_start_position
+from .start_position import GRAMMAR
 
 POLL_MS: Final = 1000
 POLL_RECORDS: Final = 1000
@@ -184,13 +185,13 @@ def _start_alone(start: str | None) -> StartPosition:
         raise ValueError(
             "--from stored needs --group: it starts at the committed offsets of that group"
         )
-    return parse_start_position(start or "beginning")
+    return read_position(start or "beginning")
 
 
 def _start_in_group(start: str | None) -> StartPosition | None:
     if start in (None, "stored"):
         return None
-    position = parse_start_position(start)
+    position = read_position(start)
     if not isinstance(position, Beginning | End):
         remedy = "to change them, use `minikafka group reset-offsets`"
         raise ValueError(f"a group starts at its committed offsets, not at {start}; {remedy}")

@@ -31,6 +31,7 @@ from ..terminal import completion
 from ..terminal.table import counted
 from .input_lines import MAX_LINE_BYTES, byte_lines
 from .record_format import (
+    HOW_TO_CONVERT,
     MAX_JSON_GROWTH,
     NO_SCHEMAS,
     Schemas,
@@ -48,7 +49,7 @@ MessageTooLarge: Final = error_class(ErrorCode.MESSAGE_TOO_LARGE)
 NO_DELIMITER: Final = "without the key delimiter: written as records without a key"
 NOT_UTF_8: Final = (
     "not in UTF-8: written unchanged. Next time, convert the input first "
-    "(iconv -f latin1 -t utf-8), or use --raw for binary data"
+    f"({HOW_TO_CONVERT}), or use --raw for binary data"
 )
 HAS_CR: Final = (
     "with a carriage return inside: written unchanged. If it should end a line, convert the input "

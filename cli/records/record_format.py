@@ -22,6 +22,11 @@ from typing import Any, Final, NamedTuple, cast
 from ...client.record import LOG_APPEND_TIME, ConsumerRecord, ProducerRecord
 from ...protocol.records import RecordHeader
 
+HOW_TO_CONVERT: Final = (
+    "iconv -f ENCODING -t utf-8; Windows saves Korean as cp949, and Western languages as cp1252"
+)
+"""Only the user knows the encoding: most bytes are valid in several, with different meanings."""
+
 Formatter = Callable[[ConsumerRecord], bytes]
 DEFAULT_FORMAT: Final = r"%v\n"
 JSON_FIELDS: Final = (
@@ -130,7 +135,7 @@ def parse_json(text: bytes) -> Any:
     try:
         return _JSON.decode(text.decode().removeprefix("\ufeff"))
     except UnicodeDecodeError as error:
-        raise ValueError("not UTF-8; convert the input (iconv -f latin1 -t utf-8)") from error
+        raise ValueError(f"not UTF-8; convert the input ({HOW_TO_CONVERT})") from error
     except json.JSONDecodeError as error:
         reason = f"{error.msg.removesuffix(' at')} at column {error.colno}"
         raise ValueError(f"not JSON ({reason}); each line must have one whole object") from error

@@ -3,25 +3,19 @@
 `main` imports this module only after an error.
 """
 
+from difflib import get_close_matches
 from typing import Final
 
 import click
 
-FAMILIAR_OPTIONS: Final = {
-    "--port": ("--listen", "--listen 127.0.0.1:PORT"),
-    "--bootstrap-server": ("--bootstrap", "-b HOST:PORT"),
-    "--bootstrap-servers": ("--bootstrap", "-b HOST:PORT"),
-    "--command-config": ("--client-config", "--client-config FILE"),
-    "--topic": ("topics", "TOPICS without an option"),
-    "--transactional-id": ("transactional_ids", "TRANSACTIONAL_IDS without an option"),
-    "--from-beginning": ("--from", "--from beginning, which is the default"),
-    "--max-messages": ("--max", "--max N"),
-    "-n": ("--max", "--max N"),
-}
-"""Options of other tools: the option that replaces each of them, and its usage."""
+from .familiar_options import equivalent_of
+
+MIN_SIMILARITY: Final = 0.8
+"""Enough for a typing error. With its lower limit, click suggests --output for --group."""
 OPTIONS_OF_COMMANDS: Final = {
     "-b": "-b HOST:PORT",
     "--bootstrap": "-b HOST:PORT",
+    "--bootstrap-server": "-b HOST:PORT",
     "-o": "-o json",
     "--output": "-o json",
 }
@@ -57,10 +51,11 @@ def _unknown_option(error: click.NoSuchOption) -> str:
         return f"Option {name!r} comes after the command, as in `{example}`"
     visible = [each for each in context.command.params if not getattr(each, "hidden", False)]
     names = {option for each in visible for option in (each.name, *each.opts)} | {"--help"}
-    known, usage = FAMILIAR_OPTIONS.get(name, ("", ""))
-    if known in names:
+    if usage := equivalent_of(name, context, names):
         return f"{message}. Use {usage}"
-    suggestions = [repr(each) for each in error.possibilities or () if each in names]
+    possible = [each for each in error.possibilities or () if each in names]
+    similar = get_close_matches(name, possible, cutoff=MIN_SIMILARITY)
+    suggestions = [repr(each) for each in possible if each in similar or each.startswith(name)]
     return f"{message}. Did you mean {' or '.join(suggestions)}?" if suggestions else message
 
 

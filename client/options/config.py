@@ -36,6 +36,7 @@ Reader = Callable[[Any], Any]
 """Converts the value of an option with a Java name; raises ValueError."""
 
 DEFAULT_PORT: Final = 9092
+_JAVA_NAME: Final = re.compile(r"\w+(\.\w+)+")
 _PROTOCOL_PREFIX: Final = re.compile(r"^(SASL_)?(PLAINTEXT|SSL)://", re.IGNORECASE)
 
 
@@ -59,14 +60,32 @@ def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:
     def checked(*args: P.args, **kwargs: P.kwargs) -> R:
         for name, value in kwargs.items():
             if name not in defaults:
-                close = get_close_matches(name, known, n=1, cutoff=0.5)
-                hint = f"did you mean {close[0]}?" if close else f"options are {', '.join(known)}"
-                hint = _group_config_hint(class_name, name) or hint
+                hint = _group_config_hint(class_name, name) or _keyword_hint(name, known)
                 raise TypeError(f"{class_name} has no option {name!r}: {hint}")
             _check_number(class_name, name, value, defaults[name])
         return function(*args, **kwargs)
 
     return checked
+
+
+def _keyword_hint(name: str, known: list[str]) -> str:
+    """Return the hint for an unknown keyword; other clients often use Java's names as keywords."""
+    java_name = PYTHON_NAMES.get(name, name.replace("_", "."))
+    if java_name in OPTIONS:
+        close = [each for each in known if each == OPTIONS[java_name][0]]
+    elif remedy := PYTHON_REMEDIES.get(name) or _why_unsupported(java_name):
+        return _JAVA_NAME.sub(lambda found: OPTIONS.get(found[0], found)[0], remedy)
+    else:
+        close = get_close_matches(name, known, n=1, cutoff=0.8)
+        close = close or get_close_matches(name, [e for e in known if name in e], n=1, cutoff=0)
+    return f"did you mean {close[0]}?" if close else f"options are {', '.join(known)}"
+
+
+def _why_unsupported(java_name: str) -> str | None:
+    for name, remedy in UNSUPPORTED.items():
+        if java_name == name or (name.endswith(".") and java_name.startswith(name)):
+            return remedy
+    return None
 
 
 def _group_config_hint(class_name: str, name: str) -> str | None:
@@ -157,9 +176,8 @@ def _check_fixed(java_name: str, value: object) -> None:
     """Raise ValueError, unless the option has the fixed value that the client uses."""
     if _is_fixed(java_name, value):
         return
-    for name, remedy in UNSUPPORTED.items():
-        if java_name == name or (name.endswith(".") and java_name.startswith(name)):
-            raise ValueError(f"option {java_name!r} is not supported: {remedy}")
+    if remedy := _why_unsupported(java_name):
+        raise ValueError(f"option {java_name!r} is not supported: {remedy}")
     close = get_close_matches(
         java_name.replace("_", "."), [*OPTIONS, *SECURITY_NAMES], n=1, cutoff=0.5
     )
@@ -351,8 +369,8 @@ UNSUPPORTED: Final[dict[str, str]] = {
     "transaction.two.phase.commit.enable": "two-phase commit is not supported",
     "retries": "set delivery.timeout.ms: records are retried until then",
     "message.send.max.retries": "set delivery.timeout.ms: records are retried until then",
-    "max.in.flight": "set 5 or remove it; records stay in order anyway",
-    "max.in.flight.requests.per.connection": "set 5 or remove it; records stay in order anyway",
+    "max.in.flight": "remove it: the limit is always 5, and records stay in order",
+    "max.in.flight.": "remove it: the limit is always 5, and records stay in order",
     "queue.buffering.max.kbytes": "set buffer.memory, which counts bytes",
     "queue.buffering.max.messages": "set buffer.memory, which counts bytes",
     "batch.num.messages": "set batch.size, which counts bytes",
@@ -362,7 +380,7 @@ UNSUPPORTED: Final[dict[str, str]] = {
     "statistics.interval.ms": "metrics are not supported",
     "enable.metrics.push": "metrics are not supported",
     "client.rack": "consumers read from leaders only",
-    "client.dns.lookup": "set use_all_dns_ips or remove it: the client tries all addresses",
+    "client.dns.lookup": "remove it: the client tries all addresses",
     "receive.buffer.bytes": "the operating system sizes the buffers of its sockets",
     "send.buffer.bytes": "the operating system sizes the buffers of its sockets",
     "socket.": "socket options are those of the operating system; see request.timeout.ms",
@@ -390,3 +408,15 @@ UNSUPPORTED: Final[dict[str, str]] = {
 }
 """Unsupported options with a hint; a name that ends with a dot stands for all that start with it.
 """
+PYTHON_NAMES: Final = {
+    "api_version": "api.version.request",
+    "api_version_auto_timeout_ms": "api.version.request",
+    "max_batch_size": "batch.size",
+    "rebalance_timeout_ms": "max.poll.interval.ms",
+}
+"""Keywords of kafka-python and aiokafka, and the names under which the tables above have them."""
+PYTHON_REMEDIES: Final = {
+    "consumer_timeout_ms": "call getmany(timeout_ms=...), and stop when it returns no records",
+    "loop": "remove it: a client uses the event loop in which it is started",
+}
+"""Hints for those of their keywords that Java does not have."""

@@ -16,7 +16,7 @@ def test_events_are_sentences_or_json(on_broker: Command):
     found = [each for each in rows if "eventful" in each["text"]]  # Others may be new.
     assert {each["level"] for each in found} == {"info", "warning"}
     assert all(f"node 1 | {each['text']}" in out or each["level"] != "info" for each in found)
-    assert re.match(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} node 1 \| ", out)
+    assert re.match(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3}[+-]\d\d:\d\d node 1 \| ", out)
     assert all(f"{each['file']}:{each['line']}" in out for each in found)
 
 

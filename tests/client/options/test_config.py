@@ -240,3 +240,21 @@ def test_a_share_consumer_names_the_group_config_for_an_option(share_consumer, o
         share_consumer(group_id="g", **{option.replace(".", "_"): value})
     with pytest.raises(ValueError, match=f"share.{option}"):
         share_consumer.from_config({"group.id": "g", option: value})
+
+
+@pytest.mark.parametrize(
+    ("client_class", "name", "advised", "unrelated"),
+    [
+        (Consumer, "consumer_timeout_ms", "getmany", "session_timeout_ms"),
+        (Consumer, "rebalance_timeout_ms", "max_poll_interval_ms", "request_timeout_ms"),
+        (Consumer, "linger_ms", "group_id", "mean"),
+        (Producer, "api_version", "API versions", "bootstrap_servers"),
+        (Producer, "retries", "delivery_timeout_ms", "bootstrap_servers"),
+        (Producer, "max_request_size", "max_request_bytes", "bootstrap_servers"),
+        (Producer, "kafka_client", "acks", "mean"),
+    ],
+)
+def test_a_keyword_of_another_client_gets_its_equivalent(client_class, name, advised, unrelated):
+    with pytest.raises(TypeError, match=advised) as raised:
+        client_class(**{name: 1})
+    assert unrelated not in str(raised.value)
