@@ -275,9 +275,13 @@ class AdminClient(Client[Network]):
 
     async def describe_topics(self, names: Sequence[str] | None = None) -> list[TopicInfo]:
         """Return these topics, or all, in order of name; raises an error for a missing topic."""
-        response = await self._request_metadata(names)
-        raise_first(topic_outcome(topic.name, topic.error_code, None) for topic in response.topics)
-        return sorted((topic_of(topic) for topic in response.topics), key=lambda each: each.name)
+        if names is None:
+            found = (await self._request_metadata(None)).topics
+        else:
+            names = _listed(names)
+            found = await requests.query_topics(self._require_running(), names, self._timeout_ms)
+        raise_first(topic_outcome(topic.name, topic.error_code, None) for topic in found)
+        return sorted(map(topic_of, found), key=lambda each: each.name)
 
     async def describe_cluster(self, *, include_fenced_brokers: bool = False) -> ClusterDescription:
         """Return the cluster's id, its controller, and its brokers in order of id.
@@ -599,11 +603,10 @@ class AdminClient(Client[Network]):
         """Delete the ACLs that any of the filters selects, and return them sorted."""
         return await acl_requests.delete_acls(self._require_running(), filters, self._timeout_ms)
 
-    async def _request_metadata(self, names: Sequence[str] | None) -> MetadataResponse:
+    async def _request_metadata(
+        self, topics: list[MetadataRequestTopic] | None
+    ) -> MetadataResponse:
         """Request the metadata of these topics, or of all."""
-        topics = None
-        if names is not None:
-            topics = [MetadataRequestTopic(name=name) for name in _listed(names)]
         request = MetadataRequest(topics=topics, allow_auto_topic_creation=False)
         network = self._require_running()
         return await requests.query(network, request, MetadataResponse, self._timeout_ms)

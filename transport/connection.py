@@ -53,7 +53,13 @@ from ..protocol.header import (
 from ..protocol.lazy_dataclass import dataclass
 from ..protocol.primitives import ProtocolError, skip_tags
 from ..protocol.schema import schema_of
-from .errors import CannotConnect, KafkaTimeout, NetworkException, UnsupportedByCluster
+from .errors import (
+    CannotConnect,
+    KafkaTimeout,
+    LargeRequestLost,
+    NetworkException,
+    UnsupportedByCluster,
+)
 from .framing import FrameBuffers, FrameReceiver
 from .send_buffer import join_neighbours
 
@@ -63,6 +69,8 @@ MAX_QUOTA_DELAY_MS: Final = 120_000
 """Maximum time by which a quota extends a timeout, because the broker may fail meanwhile."""
 JOINED_BELOW_BYTES: Final = 128 << 10
 """Smaller frames are joined and sent with one system call; for larger ones a copy costs more."""
+LARGE_REQUEST_BYTES: Final = 1 << 20
+"""Above this size, a lost connection may mean that the broker has refused the request."""
 RENEW_AFTER: Final = 0.8
 """The share of its lifetime after which a session is renewed."""
 MIN_SESSION_S: Final = 1.0
@@ -91,6 +99,7 @@ class _PendingRequest:
     version: int
     future: asyncio.Future[Any]
     timer: asyncio.TimerHandle | None = None
+    size_bytes: int = 0
 
 
 class Connection(asyncio.BufferedProtocol):
@@ -284,7 +293,7 @@ class Connection(asyncio.BufferedProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         """Called by asyncio when the socket is closed."""
         self.lost_with = exc
-        self._fail_pending(f"{exc}" if exc else "the broker closed the connection")
+        self._fail_pending(f"{exc}" if exc else "the broker closed the connection", is_lost=True)
         self._receiver.release()
         if not self._lost.done():
             self._lost.set_result(None)
@@ -327,6 +336,9 @@ class Connection(asyncio.BufferedProtocol):
         flexible = has_flexible_request_header(request_class, version)
         chunks = encode_request(encode(request, version), start, self._client_id, flexible)
         self._next_correlation_id = (correlation_id + 1) & _MAX_CORRELATION_ID
+        size_bytes = sum(map(len, chunks))
+        if pending is not None:
+            pending.size_bytes = size_bytes
         if (self._log_in or self._held) and start.api_key not in _SASL_KEYS:
             if self._log_in and not self._held and self._loop.time() >= self._renew_at_s:
                 self._renewal = self._loop.create_task(self._renew(self._log_in, timeout_ms))
@@ -336,7 +348,7 @@ class Connection(asyncio.BufferedProtocol):
                 return
         if pending is not None:
             self._pending.append(pending)
-        if sum(map(len, chunks)) < JOINED_BELOW_BYTES:
+        if size_bytes < JOINED_BELOW_BYTES:
             self._transport.write(b"".join(chunks))
         else:
             for piece in join_neighbours(chunks):
@@ -418,7 +430,7 @@ class Connection(asyncio.BufferedProtocol):
             self._write_timer.cancel()
             self._write_timer = None
 
-    def _fail_pending(self, reason: str) -> None:
+    def _fail_pending(self, reason: str, *, is_lost: bool = False) -> None:
         """Mark the connection as closed and fail all pending requests."""
         if self._close_reason is not None:
             return
@@ -433,8 +445,13 @@ class Connection(asyncio.BufferedProtocol):
             if pending.timer is not None:
                 pending.timer.cancel()
             if not pending.future.done():
-                message = f"connection to {self.address}: {reason}"
-                pending.future.set_exception(NetworkException(message))
+                error = NetworkException(f"connection to {self.address}: {reason}")
+                if is_lost and pending.size_bytes > LARGE_REQUEST_BYTES:
+                    error = LargeRequestLost(
+                        f"{error}; the request had {pending.size_bytes} bytes, which may exceed "
+                        "a limit of the broker, such as socket.request.max.bytes"
+                    )
+                pending.future.set_exception(error)
         if self.on_lost is not None:
             self.on_lost()
 

@@ -7,6 +7,10 @@ from ..protocol.errors import ErrorCode, KafkaError, error_class
 NetworkException: Final = error_class(ErrorCode.NETWORK_EXCEPTION)
 
 
+class LargeRequestLost(NetworkException):
+    """The connection broke during a large request, which is how a broker refuses its size."""
+
+
 class KafkaTimeout(KafkaError, TimeoutError):
     """An operation did not complete in time; it may still take effect."""
 

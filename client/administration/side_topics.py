@@ -23,9 +23,6 @@ from ...protocol.api.create_topics import (
 )
 from ...protocol.api.describe_configs import DescribeConfigsResponse
 from ...protocol.api.metadata import (
-    MetadataRequest,
-    MetadataRequestTopic,
-    MetadataResponse,
     MetadataResponseTopic,
 )
 from ...protocol.errors import ErrorCode, KafkaError
@@ -33,7 +30,7 @@ from ..lifecycle.tasks import BackgroundTask
 from ..network.metadata import TopicInfo
 from ..network.network import CONTROLLER, Network
 from ..network.outcome import raise_first, topic_outcome
-from ..network.requests import query, retry
+from ..network.requests import query_topics, retry
 from . import configs
 from .configs import ConfigEntry, ConfigResource, ConfigSource
 from .topics import NewTopic, create_topics
@@ -140,13 +137,8 @@ async def look_up(
     network: Network, names: Iterable[str], timeout_ms: int, *, with_operations: bool = False
 ) -> dict[str | None, MetadataResponseTopic]:
     """Return the present metadata of these topics, or their errors, without creating them."""
-    request = MetadataRequest(
-        topics=[MetadataRequestTopic(name=name) for name in names],
-        allow_auto_topic_creation=False,
-        include_topic_authorized_operations=with_operations,
-    )
-    response = await query(network, request, MetadataResponse, timeout_ms)
-    return {topic.name: topic for topic in response.topics}
+    topics = await query_topics(network, names, timeout_ms, with_operations=with_operations)
+    return {topic.name: topic for topic in topics}
 
 
 async def configs_of(network: Network, topics: Iterable[str], timeout_ms: int) -> list[Configs]:

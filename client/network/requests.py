@@ -23,6 +23,12 @@ from ...protocol.api.list_offsets import (
     ListOffsetsRequestTopic,
     ListOffsetsResponse,
 )
+from ...protocol.api.metadata import (
+    MetadataRequest,
+    MetadataRequestTopic,
+    MetadataResponse,
+    MetadataResponseTopic,
+)
 from ...protocol.api.offset_for_leader_epoch import (
     OffsetForLeaderEpochRequest,
     OffsetForLeaderEpochRequestPartition,
@@ -34,7 +40,7 @@ from ...protocol.primitives import NO_EPOCH
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import KafkaTimeout, last_error, reason_of
-from .metadata import Metadata
+from .metadata import MAX_TRACKED_TOPICS, Metadata
 from .network import ANY_NODE, CONNECT_MS, CONTROLLER, Network
 from .outcome import Outcome
 from .reactions import ADMIN, ADMIN_CHANGE, LIST_OFFSETS, OFFSET_FOR_LEADER_EPOCH, Reactions
@@ -73,6 +79,25 @@ async def query(
         return await network.request(request, response_class, left_ms, node_id)
 
     return await retry(network, attempt, timeout_ms)
+
+
+async def query_topics(
+    network: Network, names: Iterable[str], timeout_ms: int, *, with_operations: bool = False
+) -> list[MetadataResponseTopic]:
+    """Return the metadata or the error of each topic, without creating it; raises as `query` does.
+
+    Many topics take several requests, because minikafka's brokers limit their number in one.
+    """
+    topics = [MetadataRequestTopic(name=name) for name in dict.fromkeys(names)]
+    found: list[MetadataResponseTopic] = []
+    for start in range(0, max(len(topics), 1), MAX_TRACKED_TOPICS):
+        request = MetadataRequest(
+            topics=topics[start : start + MAX_TRACKED_TOPICS],
+            allow_auto_topic_creation=False,
+            include_topic_authorized_operations=with_operations,
+        )
+        found += (await query(network, request, MetadataResponse, timeout_ms)).topics
+    return found
 
 
 async def retry(network: Network, attempt: Callable[[int], Awaitable[T]], timeout_ms: int) -> T:

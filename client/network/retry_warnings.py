@@ -10,7 +10,7 @@ from cause to effect, and an effect is not logged while one of its causes is pre
 
 GRACE_MS is longer than a restart or a failover, which need no person. A request may also break its
 connection each time, as when a proxy refuses its size. That looks like a series of short outages,
-so the request is logged after MAX_HIDDEN_MS.
+so the request is logged after MAX_HIDDEN_MS, or after LARGE_AFTER_MS if it is large.
 
 Any other error, such as a missing permission, is not an effect of an outage. It is logged after
 LOG_AFTER_MS, or at once if it should never happen. Each warning is repeated every LOG_EVERY_MS
@@ -21,9 +21,11 @@ from collections.abc import Hashable
 from typing import Final, NamedTuple
 
 from ...protocol.errors import ErrorCode, KafkaError
+from ...transport.errors import LargeRequestLost
 
 GRACE_MS: Final = 10_000
 MAX_HIDDEN_MS: Final = 30_000
+LARGE_AFTER_MS: Final = 3000
 LOG_AFTER_MS: Final = 1000
 LOG_EVERY_MS: Final = 60_000
 RETRIED_WITHIN_MS: Final = 3000
@@ -170,6 +172,8 @@ class RetryWarnings:
         span = self._track(now_ms, key, RETRIED_WITHIN_MS if comes_often else FORGET_AFTER_MS)
         if is_effect:
             wait_ms = MAX_HIDDEN_MS if self.is_lost(now_ms) else GRACE_MS
+            if isinstance(error, LargeRequestLost):
+                wait_ms = LARGE_AFTER_MS
             is_due = span.length_ms >= wait_ms and self._take_turn(now_ms, error.code)
         else:
             # One line for all partitions of a client, and one for all clients of a partition.

@@ -5,6 +5,7 @@ partitioner   chooses the partition of a record that names none
 accumulator   collects records in batches
 linger        decides when a batch is sent early, because a lone caller waits for it
 sender        sends batches to partition leaders, and retries them
+size_limits   tells a batch that is too large from an outage
 transactional_sender   the same in transactions, which it also begins and ends
 transaction   the rules for these
 delivery      what `send` returns: the record's offset, when it is known

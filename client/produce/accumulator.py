@@ -135,6 +135,7 @@ class ProducerBatch:
         "delivery",
         "encoded",
         "is_in_doubt",
+        "is_too_large",
         "last_error",
         "leader",
         "ordinal",
@@ -176,6 +177,8 @@ class ProducerBatch:
         """The error of the last attempt."""
         self.is_in_doubt = False
         """Whether the broker may have written it without acknowledging it."""
+        self.is_too_large = False
+        """Whether it is known to exceed the limit of its topic; see `size_limits`."""
 
     @property
     def record_count(self) -> int:

@@ -32,8 +32,13 @@ from ...protocol.compression import CompressionType
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.records import RecordHeader
 from ...protocol.topic_partition import TopicPartition
-from ...transport.connection import Connection
-from ...transport.errors import AuthenticationFailed, KafkaTimeout, NetworkException
+from ...transport.connection import LARGE_REQUEST_BYTES, Connection
+from ...transport.errors import (
+    AuthenticationFailed,
+    KafkaTimeout,
+    LargeRequestLost,
+    NetworkException,
+)
 from ..errors import named
 from ..lifecycle.tasks import BackgroundTask, task_error
 from ..network.metadata import error_code_of
@@ -42,6 +47,7 @@ from ..network.reactions import INIT_PRODUCER_ID, PRODUCE, Reaction
 from .accumulator import ADDED, NO_OFFSET, Accumulator, BatchDelivery, ProducerBatch
 from .delivery import Delivery
 from .linger import LoneCaller
+from .size_limits import check_size
 
 log = logging.getLogger(__name__)
 
@@ -65,8 +71,6 @@ _IN_DOUBT: Final = frozenset(
 )
 MAX_SHARED_REQUEST_BYTES: Final = 8 << 20
 """Larger requests have only one batch: minikafka's brokers refuse more than 16 MiB by default."""
-LARGE_REQUEST_BYTES: Final = 1 << 20
-"""The minimum size at which a lost connection may mean that the broker refused the request."""
 
 
 class Sender:
@@ -384,7 +388,7 @@ class Sender:
         self._wakeup.set()
         if answer.cancelled() or failure is not None:
             is_ours = isinstance(failure, KafkaError)
-            self._retry_lost(batches, failure if is_ours else NetworkException())
+            self._retry_lost(leader, batches, failure if is_ours else NetworkException())
             return
         results = self._results(answer.result())
         for batch in batches:
@@ -395,21 +399,29 @@ class Sender:
             else:
                 self._process_result(batch, result)
 
-    def _retry_lost(self, batches: list[ProducerBatch], error: KafkaError) -> None:
+    def _retry_lost(self, leader: int, batches: list[ProducerBatch], error: KafkaError) -> None:
         """Retry the batches of a request without a response.
 
         A broker closes the connection when a request exceeds its `socket.request.max.bytes`. So the
-        next requests are smaller if a large one fails twice.
+        next requests are smaller if a large one fails twice. A batch that is known to be too large
+        counts as refused.
         """
-        size_bytes = sum(len(batch.encoded) for batch in batches)
-        is_lost = error.code is ErrorCode.NETWORK_EXCEPTION
-        if is_lost and size_bytes > LARGE_REQUEST_BYTES and batches[0].attempts > 1:
-            smaller_bytes = max(size_bytes // 2, LARGE_REQUEST_BYTES)
-            self._max_request_bytes = min(self._max_request_bytes, smaller_bytes)
-            error = NetworkException(
-                f"{error}; the request had {size_bytes} bytes, which may be more than the broker's "
-                f"socket.request.max.bytes"
-            )
+        first = batches[0]
+        if isinstance(error, LargeRequestLost):
+            if first.attempts > 1:
+                size_bytes = sum(len(batch.encoded) for batch in batches)
+                smaller_bytes = max(size_bytes // 2, LARGE_REQUEST_BYTES)
+                self._max_request_bytes = min(self._max_request_bytes, smaller_bytes)
+            if len(batches) == 1 and first.is_too_large:
+                code = ErrorCode.MESSAGE_TOO_LARGE
+                self._process_result(
+                    first,
+                    ProduceResponsePartition(
+                        index=first.partition, error_code=code, base_offset=NO_OFFSET
+                    ),
+                )
+                return
+            self._network.start_task(partial(check_size, self._network, leader, first))
         for batch in batches:
             self._retry(batch, error, in_doubt=True)
 

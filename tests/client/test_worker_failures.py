@@ -180,7 +180,7 @@ UNWRITABLE = {
     "TypeError": lambda: ProducerRecord("out", "text"),
     "ValueError": lambda: ProducerRecord("out", b"", partition=1),
     "MessageTooLarge": lambda: ProducerRecord("small", os.urandom(2000)),
-    "MessageTooLarge: a value": lambda: ProducerRecord("out", os.urandom(1_100_000)),
+    "MessageTooLarge: out": lambda: ProducerRecord("out", os.urandom(17 << 20)),
     "InvalidRecord": lambda: ProducerRecord("compacted", b"without a key"),
     "InvalidTimestamp": lambda: ProducerRecord("out", b"", timestamp_ms=2**60),
     "InvalidTopic": lambda: ProducerRecord("no name", b""),
@@ -198,9 +198,6 @@ async def test_a_record_whose_output_cannot_be_written_becomes_a_dead_letter(
     kafka, error, monkeypatch
 ):
     monkeypatch.setattr("minikafka.client.network.network.UNKNOWN_TOPIC_GRACE_MS", 20)
-    monkeypatch.setattr(
-        "minikafka.client.work.partitions.transactions.MAX_SHARED_REQUEST_BYTES", 1_000_000
-    )
     kafka.create_topic("small", configs={"max.message.bytes": "1000"})
     kafka.create_topic("compacted", configs={"cleanup.policy": "compact"})
     handler = copy_but(UNWRITABLE[error](), BAD)

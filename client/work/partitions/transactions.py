@@ -16,18 +16,14 @@ When the consumer has lost its partitions, brokers refuse its offsets by their g
 and the transaction is aborted: the next owner handles these records.
 """
 
-import asyncio
 import logging
 from collections.abc import Callable, Collection
 from random import Random
 from typing import Final, cast
 
 from ....protocol.acl_command import grant
-from ....protocol.compression import CompressionType, compress
 from ....protocol.errors import ErrorCode, KafkaError
 from ....protocol.topic_partition import TopicPartition
-from ...admin import AdminClient
-from ...administration.configs import ConfigResource
 from ...administration.permissions import is_denial
 from ...administration.remedy import Remedy, add_remedy
 from ...consume.feed import PartitionFeed
@@ -35,9 +31,7 @@ from ...consumer import Consumer
 from ...copies import COMPRESSION, MAX_RECORD_BYTES, is_refusal, without_timestamp
 from ...errors import KafkaTimeout, ProducerFenced
 from ...produce.delivery import Delivery
-from ...produce.sender import MAX_SHARED_REQUEST_BYTES
 from ...producer import Producer
-from ...record import ProducerRecord
 from ..dead_letters.letter import is_pointer
 from ..dead_letters.writing import LetterWriter
 from .commits import ABORT_S, WorkCommits
@@ -273,8 +267,6 @@ class WorkTransactions(WorkCommits):
         try:
             for output in outputs:
                 for record in output.records[: 1 if output.is_dead_letter else None]:
-                    if self._is_own and _is_huge(record):
-                        await self._require_fitting(record)
                     deliveries.append(await self._producer.send(*record))
                 split += 1
             split //= 2
@@ -289,29 +281,6 @@ class WorkTransactions(WorkCommits):
                 add_remedy(error, Remedy(self._producer.connector, grant("producer", topic=topics)))
             raise _Unwritable(error, split) from error
 
-    async def _require_fitting(self, record: ProducerRecord) -> None:
-        """Raise MessageTooLarge if the record exceeds the limit of its topic.
-
-        A broker does not refuse a request above its `socket.request.max.bytes`, but closes the
-        connection. This looks like an outage, and the worker would try again without end.
-        """
-        await self._producer.partitions_for(record.topic)  # This may create the topic.
-        topic = ConfigResource.topic(record.topic)
-        try:
-            async with AdminClient(
-                bootstrap_servers=self._feed.known_servers(), connector=self._consumer.connector
-            ) as admin:
-                limit = (await admin.describe_configs([topic]))[topic]["max.message.bytes"].value
-        except KafkaError:  # It needs a permission that a producer may lack.
-            return
-        data = await asyncio.to_thread(compress, CompressionType[COMPRESSION], record.value)
-        if limit is not None and len(data) > int(limit):
-            raise KafkaError.of(
-                ErrorCode.MESSAGE_TOO_LARGE,
-                f"a value of {len(data)} bytes (compressed) exceeds max.message.bytes={limit} of "
-                f"topic {record.topic}: raise that option, or return smaller records",
-            )
-
     async def _end(self, offsets: Commits) -> None:
         self._in_doubt = offsets  # also after a cancellation
         try:
@@ -325,11 +294,6 @@ class WorkTransactions(WorkCommits):
             raise
         self._in_doubt = None
         self._ledger.committed(offsets)
-
-
-def _is_huge(record: ProducerRecord) -> bool:
-    """Return whether the request for this record may be larger than a broker accepts."""
-    return isinstance(record.value, bytes) and len(record.value) > MAX_SHARED_REQUEST_BYTES
 
 
 def _is_below(output: Output, offsets: Commits) -> bool:

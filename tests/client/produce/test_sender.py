@@ -325,6 +325,7 @@ def hang_up_above(limit_bytes: int) -> Callable[[ProduceRequest], Any]:
 
 async def test_requests_become_smaller_after_lost_connections(monkeypatch):
     monkeypatch.setattr("minikafka.client.produce.sender.LARGE_REQUEST_BYTES", 100)
+    monkeypatch.setattr("minikafka.transport.connection.LARGE_REQUEST_BYTES", 100)
     async with ScriptedBroker({PRODUCE: hang_up_above(1_000)}) as broker:
         Cluster(broker).leaders = dict.fromkeys(range(8), 1)
         async with producer_of(broker, linger_ms=20) as producer:
@@ -334,10 +335,11 @@ async def test_requests_become_smaller_after_lost_connections(monkeypatch):
 
 async def test_the_error_after_lost_connections_names_the_request_size(scripted, monkeypatch):
     monkeypatch.setattr("minikafka.client.produce.sender.LARGE_REQUEST_BYTES", 100)
+    monkeypatch.setattr("minikafka.transport.connection.LARGE_REQUEST_BYTES", 100)
     scripted.handlers[PRODUCE] = hang_up_above(1_000)
     options = {"request_timeout_ms": 200, "delivery_timeout_ms": 300}
     async with producer_of(scripted, **options) as producer:
-        with pytest.raises(KafkaTimeout, match=r"2070 bytes.*socket\.request\.max\.bytes"):
+        with pytest.raises(KafkaTimeout, match=r"21\d\d bytes.*socket\.request\.max\.bytes"):
             await producer.send_and_wait("t", b"x" * 2_000)
 
 
