@@ -52,6 +52,7 @@ from .group.member import MemberSettings
 from .group.offsets import GroupMetadata, OffsetAndMetadata, Offsets, committable, fetch_committed
 from .network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
 from .options.config import options_of, suggest_keywords, value_of
+from .options.default import Default
 from .options.security_options import SecurityOptions
 from .record import ConsumerRecord
 
@@ -73,13 +74,8 @@ STRATEGIES: Final[tuple[AssignorName, ...]] = ("range", "roundrobin")
 """The default assignors; members with other client libraries support them as well."""
 GROUP_PROTOCOLS: Final[dict[str, GroupProtocol]] = {"classic": "classic", "consumer": "consumer"}
 
-
-class _Default(int):
-    """The default of an option, which differs by its type from the same value set by the user."""
-
-
-SESSION_TIMEOUT_MS: Final = _Default(10_000)
-HEARTBEAT_INTERVAL_MS: Final = _Default(300)
+SESSION_TIMEOUT_MS: Final = Default(10_000)
+HEARTBEAT_INTERVAL_MS: Final = Default(300)
 
 
 class Consumer(Client[ConsumerSession]):
@@ -207,8 +203,8 @@ class Consumer(Client[ConsumerSession]):
             protocol,
             group_remote_assignor=group_remote_assignor is not None,
             partition_assignment_strategy=partition_assignment_strategy is not STRATEGIES,
-            session_timeout_ms=not isinstance(session_timeout_ms, _Default),
-            heartbeat_interval_ms=not isinstance(heartbeat_interval_ms, _Default),
+            session_timeout_ms=not isinstance(session_timeout_ms, Default),
+            heartbeat_interval_ms=not isinstance(heartbeat_interval_ms, Default),
         )
         member = MemberSettings(
             group_id=group_id,

@@ -1,6 +1,7 @@
 """The options of the clients.
 
 config            their names, defaults and checks
+default           tells a default from the same value as an argument
 config_file       reads them from a properties file
 security_options  the options for TLS and SASL
 security          their connector

@@ -10,14 +10,10 @@ is still waiting. After an overlap, batches linger as usual for OVERLAP_MEMORY_M
 
 from typing import Final
 
+from ..options.default import Default
 from .accumulator import BatchDelivery
 
-
-class _Default(int):
-    """A default that `is` can tell from an argument with the same value."""
-
-
-DEFAULT_LINGER_MS: Final[int] = _Default(5)
+DEFAULT_LINGER_MS: Final[int] = Default(5)
 OVERLAP_MEMORY_MS: Final = 1000
 
 
