@@ -248,26 +248,27 @@ class ReplicaManager:
         self._loop.call_soon(self.settle)
 
     def _write(self, *partitions: Partition) -> None:
-        for partition in partitions:
-            self._write_staged(partition)
-        self._advance(*partitions)
-        for partition in partitions:
+        usable = [each for each in partitions if self._write_staged(each)]
+        self._advance(*usable)
+        for partition in usable:
             if partition.end_watchers:
                 self._notify_followers(partition)
 
-    def _write_staged(self, partition: Partition) -> None:
+    def _write_staged(self, partition: Partition) -> bool:
+        """Write a partition's batches; False if it is removed or its disk has become unreliable."""
         if partition.is_removed:
-            return
+            return False
         try:
             partition.write()
         except StorageFailed as error:
             self.on_failure(error)
-            return
+            return False
         if partition.write_error is not None:
             self.write_failed(partition)
         if partition.log.needs_flush:
             self._dirty[partition] = None
             self.is_full |= partition.log.unflushed_bytes > MAX_UNFLUSHED_BYTES
+        return True
 
     def _start_flushing(self) -> None:
         if self._flushing is None:

@@ -1,9 +1,10 @@
 """Group commit and waiting requests: acks=all after the fsync, and failures of the disk."""
 
 import asyncio
+from dataclasses import replace
 from pathlib import Path
 from shutil import rmtree
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 import uvloop
@@ -290,6 +291,16 @@ async def test_a_permanently_failing_write_gets_an_error_and_is_reported(tmp_pat
     produce = setting.produce()
     assert produce.codes == [ErrorCode.KAFKA_STORAGE_ERROR]
     assert len(setting.failures) == 1
+
+
+async def test_a_write_that_fails_after_a_roll_does_not_become_readable(tmp_path: Path) -> None:
+    setting = Setting(tmp_path, flush="os")
+    setting.produce(0)
+    log = setting.partitions[0].log
+    log.options = replace(log.options, segment_bytes=len(batch_of()))
+    log.on_roll = Mock(side_effect=BROKEN)
+    assert setting.produce(0, 1).codes == [ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE]
+    assert [each.high_watermark for each in setting.partitions] == [1, 1]
 
 
 def test_the_timeout_does_not_include_our_own_flush(tmp_path: Path) -> None:
