@@ -96,6 +96,9 @@ class ImplicitSessions:
 
     def keep(self, session: ImplicitSession) -> None:
         """Add a session after its fetch, and empty the least recently used ones to make room."""
+        if len(session) > MAX_CACHED_PARTITIONS:
+            session.close()
+            return
         self._sizes[session] = len(session)
         self._partitions += len(session)
         while len(self._sizes) > self._slots or self._partitions > MAX_CACHED_PARTITIONS:

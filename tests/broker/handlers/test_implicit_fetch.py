@@ -12,6 +12,7 @@ from minikafka.broker.handlers.fetch import PartitionReader
 from minikafka.broker.handlers.shared import implicit_fetch
 from minikafka.broker.log.files import StorageError
 from minikafka.broker.replica import following, implicit_sessions
+from minikafka.broker.requests.exchange import Exchange
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.fetch import (
     ANY_REPLICA_ID,
@@ -263,6 +264,41 @@ async def test_the_session_ends_with_its_connection(node, is_waiting):
     assert node.partition("a").watchers
     client.abort()
     await until(lambda: not node.partition("a").watchers)
+
+
+async def test_a_fetch_that_is_handled_after_a_disconnect_gets_no_session(node):
+    await node.create("a", PARTITIONS)
+    with patch.object(Exchange, "is_lost", True):
+        await node.call(fetch_all(), 12)
+    assert not node.partition("a").watchers
+
+
+async def test_a_partition_that_is_no_longer_requested_is_not_watched(node):
+    await node.create("a", PARTITIONS)
+    client, request = await node.connect(), fetch_all()
+    await client.call(request, 12)
+    del request.topics[0].partitions[0]
+    await client.call(request, 12)
+    assert not node.partition("a").watchers
+
+
+async def test_the_session_of_a_waiting_fetch_is_not_evicted(tmp_path):
+    async with serving(tmp_path, max_incremental_fetch_session_cache_slots=1) as node:
+        client = await waiting_client(node)
+        await node.call(fetch_all(), 12)
+        assert len(node.partition("a").watchers) == 2
+        await node.produce("a", batch_of())
+        assert counts(await client.receive(FetchRequest, 12)) == [1, 0, 0, 0]
+
+
+async def test_a_session_that_is_too_large_evicts_no_other(node, monkeypatch):
+    monkeypatch.setattr(implicit_sessions, "MAX_CACHED_PARTITIONS", PARTITIONS - 1)
+    await node.create("a", PARTITIONS)
+    client, smaller = await node.connect(), fetch_all()
+    smaller.topics[0].partitions.pop()
+    await client.call(smaller, 12)
+    await node.call(fetch_all(), 12)
+    assert [len(node.partition("a", each).watchers) for each in range(PARTITIONS)] == [1, 1, 1, 0]
 
 
 @pytest.mark.parametrize(("slots", "partitions", "kept"), [(0, 99, 0), (2, 99, 2), (9, 7, 1)])
