@@ -138,6 +138,28 @@ async def test_a_topic_created_again_is_looked_up_again(node: ServedNode) -> Non
     assert [each.value for each in await node.records("orders")] == [b"new", b"new"]
 
 
+async def test_the_id_of_a_deleted_topic_does_not_reach_its_successor(node: ServedNode) -> None:
+    request = produce_request("orders", batch_of(), topic_id=await node.create("orders"))
+    client = await node.connect()
+    await client.call(request, 13)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
+    await node.create("orders")
+    (result,) = (await client.call(request, 13)).responses[0].partition_responses
+    assert result.error_code == ErrorCode.UNKNOWN_TOPIC_ID
+
+
+async def test_the_errors_of_pipelined_requests_name_their_own_partitions(node: ServedNode) -> None:
+    await node.create("orders", partitions=2)
+    client = await node.connect()
+    await produced(client, "orders", b"a")
+    truncated = [produce_request("orders", batch_of()[:-1], index=index) for index in range(2)]
+    client.send_bytes(b"".join(client.frame(each, 9) for each in truncated))
+    for index in range(2):
+        (result,) = (await client.receive(ProduceRequest, 9)).responses[0].partition_responses
+        assert result.error_code
+        assert result.index == index
+
+
 async def test_the_number_of_shortcuts_is_limited(node: ServedNode) -> None:
     names = [f"{'x' * (number % 9)}-{number:03}" for number in range(MAX_REMEMBERED + 30)]
     for name in names:
