@@ -1,6 +1,7 @@
 """The blocking consumer; see `sync.py`."""
 
 import asyncio
+import contextlib
 import functools
 import inspect
 import sys
@@ -16,6 +17,7 @@ from typing import Any, Final, Self
 from ...protocol.topic_partition import TopicPartition
 from .. import consumer
 from ..consume.session import RebalanceListener, threaded_change
+from ..errors import ClientNotRunning
 from ..lifecycle.process_end import MainProgram
 from ..lifecycle.threads import in_thread
 from ..options.config import options_of
@@ -124,10 +126,18 @@ class Consumer:
     def getone(self, timeout_ms: int | None = None) -> ConsumerRecord:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
         wrapped = self.asyncio_client
-        wrapped.program.note_caller()
-        self.background.check_caller()
-        offer = self._offer
-        if monotonic_s() < offer.until_s:
+        try:
+            wrapped.program.note_caller()
+            self.background.check_caller()
+            offer = self._offer
+            is_offered = monotonic_s() < offer.until_s
+        except BaseException:
+            # After Ctrl-C here, `close` has to commit, as it does after an interrupted wait.
+            self._offer = NO_OFFER
+            with contextlib.suppress(ClientNotRunning, RuntimeError):  # from `check_caller` again
+                self.background.run(wrapped.note_interrupted_read())
+            raise
+        if is_offered:
             # Not `next`: Python raises KeyboardInterrupt after a call, which would lose the record.
             for record in offer.records:
                 return record

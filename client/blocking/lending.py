@@ -60,6 +60,11 @@ class LendingConsumer(Consumer):
             self._put_back([record])
             raise
 
+    async def note_interrupted_read(self) -> None:
+        """Note that the program has asked for a record, so it has processed the previous ones."""
+        self._subscription.withdraw_offer()
+        self._is_polling = True
+
     @cached_property
     def _can_lend(self) -> bool:
         settings = self._settings.fetcher

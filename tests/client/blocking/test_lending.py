@@ -138,6 +138,19 @@ def test_a_record_after_an_interrupted_read_does_not_count_as_processed(shared_b
         assert consumer.getone().offset == 0
 
 
+@pytest.mark.parametrize("reads_on", [False, True])
+def test_ctrl_c_in_a_read_from_a_loan_commits_the_earlier_records(shared_broker, name, reads_on):
+    clock = "minikafka.client.blocking.consumer.monotonic_s"
+    with contextlib.suppress(KeyboardInterrupt), reading(shared_broker, name) as consumer:
+        with mock.patch(clock, side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):
+            consumer.getone()
+        if reads_on:  # This record is unfinished, so nothing is committed.
+            assert consumer.getone().offset == TAKEN
+        raise KeyboardInterrupt
+    with consumer:
+        assert consumer.getone().offset == (0 if reads_on else TAKEN)
+
+
 def test_threads_get_each_record_once(shared_broker, name):
     with reading(shared_broker, name) as consumer, ThreadPoolExecutor(4) as pool:
         offsets = pool.map(lambda _: consumer.getone().offset, range(TAKEN, COUNT))
