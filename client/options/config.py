@@ -60,7 +60,11 @@ def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:
     def checked(*args: P.args, **kwargs: P.kwargs) -> R:
         for name, value in kwargs.items():
             if name not in defaults:
-                hint = _group_config_hint(class_name, name) or _keyword_hint(name, known)
+                hint = (
+                    _topics_hint(class_name, name)
+                    or _group_config_hint(class_name, name)
+                    or _keyword_hint(name, known)
+                )
                 raise TypeError(f"{class_name} has no option {name!r}: {hint}")
             _check_number(class_name, name, value, defaults[name])
         return function(*args, **kwargs)
@@ -73,18 +77,34 @@ def _keyword_hint(name: str, known: list[str]) -> str:
     java_name = PYTHON_NAMES.get(name, name.replace("_", "."))
     if java_name in OPTIONS:
         close = [each for each in known if each == OPTIONS[java_name][0]]
-    elif remedy := PYTHON_REMEDIES.get(name) or _why_unsupported(java_name):
-        return _JAVA_NAME.sub(lambda found: OPTIONS.get(found[0], found)[0], remedy)
+    elif remedy := PYTHON_REMEDIES.get(name) or _keyword_remedy(java_name, known):
+        return remedy
     else:
         close = get_close_matches(name, known, n=1, cutoff=0.8)
         close = close or get_close_matches(name, [e for e in known if name in e], n=1, cutoff=0)
     return f"did you mean {close[0]}?" if close else f"options are {', '.join(known)}"
 
 
+def _keyword_remedy(java_name: str, known: list[str]) -> str | None:
+    """Return an unsupported option's hint with our keywords, unless the client lacks one."""
+    remedy = _why_unsupported(java_name) or ""
+    named = [OPTIONS[each[0]][0] for each in _JAVA_NAME.finditer(remedy) if each[0] in OPTIONS]
+    if not remedy or any(each not in known for each in named):
+        return None
+    return _JAVA_NAME.sub(lambda found: OPTIONS.get(found[0], found)[0], remedy)
+
+
 def _why_unsupported(java_name: str) -> str | None:
     for name, remedy in UNSUPPORTED.items():
         if java_name == name or (name.endswith(".") and java_name.startswith(name)):
             return remedy
+    return None
+
+
+def _topics_hint(class_name: str, name: str) -> str | None:
+    """Return a hint for a consumer that gets its topics as a keyword."""
+    if class_name.endswith("Consumer") and name in ("topic", "topics"):
+        return f'put the topics first, without a keyword, as in {class_name}("orders", ...)'
     return None
 
 
