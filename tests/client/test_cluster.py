@@ -302,6 +302,23 @@ async def test_without_a_control_plane_only_segments_are_unsupported():
                     await ask
 
 
+async def test_a_replica_that_lags_is_not_in_sync_and_does_not_get_the_leaders_offsets():
+    class Lagging(KafkaBroker):
+        def metadata(self, request: MetadataRequest):
+            response = super().metadata(request)
+            for topic in response.topics:
+                topic.partitions[0].replica_nodes.append(1)
+            return response
+
+    async with ScriptedBroker() as broker:
+        Lagging(broker).leaders[0] = 2
+        async with Cluster(bootstrap_servers=broker.bootstrap_servers) as cluster:
+            (replica,) = cluster.brokers[0].topics["t"].partitions
+            assert not replica.is_in_sync
+            with pytest.raises(UnsupportedByCluster):
+                await replica.offsets()
+
+
 async def test_offsets_do_not_need_a_reachable_control_plane():
     with socket.create_server(("127.0.0.1", 0)) as closed:
         address = f"127.0.0.1:{closed.getsockname()[1]}"

@@ -63,3 +63,14 @@ async def test_other_groups_and_consumers_that_read_or_closed_cause_none(new_con
         await assert_silent(new_consumer())
         reading.cancel()
     await assert_silent(new_consumer())
+
+
+async def test_a_consumer_that_polls_without_getting_records_causes_none(new_consumer, caplog):
+    async with new_consumer() as earlier:
+        await earlier.getone(DEADLINE_MS)
+        # The check is called directly, because its timer could fire before the poll.
+        local = earlier._running.group._local
+        activity = local._activity()
+        assert not await earlier.getmany()
+        local._warn_if_idle(local, activity)
+        assert not await warnings(caplog)
