@@ -1046,4 +1046,6 @@ async def test_records_wait_for_a_child_that_cannot_start_during_an_outage(
         outage.unlink()
         await within_deadline(worker.run(until=lambda statistics: statistics.done == 2))
     assert notes.read_text().split()[::2] == ["1", "2"]
+    process_ids = set(notes.read_text().split()[1::2])
+    assert len(process_ids) == (2 if max_jobs else 1)
     assert worker.statistics.retried == worker.statistics.failed == 0

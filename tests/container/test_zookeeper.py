@@ -66,6 +66,11 @@ def test_a_broker_that_may_be_one_of_several_needs_one_of_two_changes(load, vari
     assert load(f"{alone} {quorum}")[0].is_clustered
 
 
+def test_a_broker_with_a_quorum_does_not_count_as_alone(load) -> None:
+    with pytest.raises(ConfigError):
+        load(f"{SINGLE} KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:19092,2@b:19092")
+
+
 @pytest.mark.parametrize("name", ["ZOOKEEPER_SET_ACL", "ZOOKEEPER_SSL_CLIENT_ENABLE"])
 def test_a_setting_for_security_is_ignored_only_if_it_is_off(load, name) -> None:
     assert load(f"{SINGLE} KAFKA_{name}=false")

@@ -113,6 +113,15 @@ def test_a_job_inherits_from_the_worker_and_not_from_another_job(task, language)
     assert copy_context().run(work) == [(language, "Asia/Seoul", "/shop/", None)] * 3
 
 
+async def test_a_thread_replaces_its_cache_when_the_settings_change():
+    def read_and_change():
+        prefix = cache.key_prefix
+        caches.settings["default"] = caches.settings["default"] | {"KEY_PREFIX": "new"}
+        return prefix
+
+    assert await results_of(plain, read_and_change) == ["", "new"]
+
+
 async def test_the_log_of_queries_has_only_those_of_the_job():
     def query():
         connection.queries_log.append({})

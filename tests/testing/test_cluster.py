@@ -50,6 +50,13 @@ def test_a_cluster_that_begins_with_node_0_can_grow_and_be_reset():
         assert cluster.produce("orders", b"pears").offset == 0
 
 
+def test_a_second_start_accepts_the_fixed_port_of_a_running_node():
+    reserved = ReservedPorts(1)
+    with Cluster(nodes=1, port=reserved.numbers[0]) as cluster:
+        cluster.start()
+        assert cluster.brokers[1].is_running
+
+
 def test_no_node_starts_if_a_fixed_port_is_in_use():
     with (
         socket.create_server((HOST, 0)) as other,

@@ -232,6 +232,14 @@ async def test_a_request_without_a_response_times_out_and_closes_the_connection(
     assert connection.is_closed
 
 
+async def test_the_size_of_a_request_is_not_blamed_if_the_client_closes(broker, monkeypatch):
+    monkeypatch.setattr("minikafka.transport.connection.LARGE_REQUEST_BYTES", 1)
+    connection = await connect(broker)
+    pending = connection.submit(request_for("a"), MetadataResponse, LONG_MS)
+    connection.close()
+    assert type(pending.exception()) is NetworkException
+
+
 async def throttled(broker: ScriptedBroker, next_answer: Any) -> Connection:
     """Return a connection on which a quota delays the next response for LONG_MS."""
     broker.handlers[METADATA] = lambda _: MetadataResponse(

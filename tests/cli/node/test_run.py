@@ -46,12 +46,13 @@ def test_ports_id_and_variables_can_be_those_of_a_container(minikafka: Command):
     program = (
         "import json, os, urllib.request as http;"
         "[node] = json.load(http.urlopen(os.environ['MINIKAFKA_FAULTS'] + '/nodes'));"
-        "print(node['node'], *map(os.getenv, ['A', 'B', 'SCHEMA_REGISTRY_URL']))"
+        "names = 'A', 'B', 'KAFKA_BOOTSTRAP_SERVERS', 'SCHEMA_REGISTRY_URL';"
+        "print(node['node'], *map(os.getenv, names))"
     )
     options = f"--port {port} --node-id 0 --env A --env B --registry-port {registry_port}"
     outcome = minikafka("run", *options.split(), "--", sys.executable, "-c", program)
     assert (outcome.status, outcome.err) == (0, "")
-    assert outcome.out.split() == ["0", *[f"{HOST}:{port}"] * 2, f"http://{HOST}:{registry_port}"]
+    assert outcome.out.split() == ["0", *[f"{HOST}:{port}"] * 3, f"http://{HOST}:{registry_port}"]
 
 
 @pytest.mark.parametrize("option", ["--port", "--registry-port"])
