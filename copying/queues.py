@@ -103,8 +103,8 @@ async def _write(run: Run, target: QueueDestination) -> CopyResult:
     finally:  # Also after Ctrl-C.
         if target.is_incomplete:
             run.warn(
-                f"the copy of queue {name} is incomplete: the destination keeps the jobs of the "
-                "last copy, and the queue there stays paused until a run of this command succeeds"
+                f"the copy of queue {name} is incomplete: the destination keeps the jobs of any "
+                "earlier copy, and the queue there stays paused until this command succeeds"
             )
 
 

@@ -12,6 +12,7 @@ does so too: after a power failure, the source may have new records at offsets t
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack
+from functools import partial
 from itertools import groupby
 from typing import Final
 
@@ -24,7 +25,7 @@ from ..client.producer import Producer
 from ..client.reading import Reader
 from ..client.record import ConsumerRecord, OffsetAndMetadata
 from ..protocol.batch import BatchHeader
-from ..protocol.compression import CompressionType
+from ..protocol.compression import CompressionType, compress
 from ..protocol.topic_partition import TopicPartition
 from .groups import Groups
 from .progress import COPY_GROUP, CopyProgress, PartitionCopy, progress_in
@@ -146,7 +147,9 @@ class RecordCopier:
             reader.seek(name, self._to_read[name].start)
         while partitions := [name for name in partitions if not await self._stop_at_end(name)]:
             for name, records in (await reader.getmany(POLL_MS, POLL_RECORDS)).items():
-                await self._write(await self._producer(), name, records)
+                usual = max(self._codecs, key=self._codecs.__getitem__, default=0)
+                for codec, some in groupby(records, partial(_codec_for, usual)):
+                    await self._write(await self._producer(codec), name, some)
             if self._total:
                 self._run.progress("records copied", min(self.count, self._total), self._total)
             if self.count - self._saved_count >= SAVE_EVERY_RECORDS:
@@ -162,9 +165,8 @@ class RecordCopier:
         if header.compression:
             self._codecs[header.compression] += header.record_count
 
-    async def _producer(self) -> Producer:
-        """Return the producer with the codec for the next records."""
-        codec = max(self._codecs, key=self._codecs.__getitem__, default=0)
+    async def _producer(self, codec: int) -> Producer:
+        """Return the producer for the next records, which compresses with this codec."""
         if codec != self._last_codec:
             await self._settle()  # Otherwise the records of two producers could change places.
             self._last_codec = codec
@@ -184,7 +186,7 @@ class RecordCopier:
         return await self._closing.enter_async_context(producer)
 
     async def _write(
-        self, producer: Producer, partition: TopicPartition, records: Sequence[ConsumerRecord]
+        self, producer: Producer, partition: TopicPartition, records: Iterable[ConsumerRecord]
     ) -> None:
         """Write those of the records that the destination lacks."""
         copy, end = self.copies[partition], self._to_read[partition].stop
@@ -250,6 +252,13 @@ async def _last_records(side: Side, ends: Mapping[TopicPartition, int]) -> Recor
             found |= {each: records[-1] for each, records in batches.items()}
             unread = {each for each in unread if await consumer.position(each) < ends[each]}
     return found
+
+
+def _codec_for(usual: int, record: ConsumerRecord) -> int:
+    """Return the `usual` codec, or 0 if that could make a large record exceed its topic's limit."""
+    value = record.value or b""
+    grows = len(value) > BATCH_BYTES and len(compress(usual, value)) > len(value)
+    return 0 if grows else usual
 
 
 def _content(record: ConsumerRecord) -> tuple[object, ...]:

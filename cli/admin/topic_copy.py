@@ -51,7 +51,7 @@ def copy(
 
     Missing topics are created with the same partitions and options. Run the command again to resume
     an interrupted copy, or to add the records written since. Until the last copy has finished,
-    nothing else may write to the topics at the destination. The command ends with what the
+    nothing else may write to the topics at the destination. At the end, the command lists what the
     destination still lacks.
 
     The topic of a task queue, minikafka-queue.NAME, stands for the whole queue: its jobs in all

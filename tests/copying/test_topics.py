@@ -1,12 +1,14 @@
 """A copy of a topic keeps what its source keeps, and names what it leaves behind."""
 
 import asyncio
+import random
 from pathlib import Path
 
 import pytest
 
 from minikafka import ConfigResource, ErrorCode, KafkaError, NewTopic
 from minikafka.client.admin import ConfigChange
+from minikafka.client.delay.steps import delay_topic_of
 from minikafka.copying.records import RecordCopier
 from minikafka.copying.run import Side
 from minikafka.protocol.batch import iterate_batches, read_header
@@ -123,3 +125,29 @@ def test_each_topic_keeps_its_codec_and_its_order(move, brokers):
     assert move.copy(*codecs)[::2] == (0, "")
     assert {topic: last_codec(topic) for topic in codecs} == codecs
     assert [each.value for each in brokers[1].records(move.topic)] == values
+
+
+def test_a_record_that_fits_only_without_compression_is_copied(move, brokers):
+    values = [b"first", random.Random(0).randbytes(300_000), b"last"]
+    limit = ConfigChange("max.message.bytes", "300100")
+    move.source.incremental_alter_configs({ConfigResource.topic(move.topic): [limit]})
+    move.new_producer(compression_type="gzip").send_and_wait(move.topic, values[0])
+    move.send(values[1]), move.send(values[2])
+    assert move.copy()[::2] == (0, "")
+    assert [each.value for each in brokers[1].records(move.topic)] == values
+
+
+def test_a_new_topic_gets_the_size_limit_of_the_brokers_at_the_source(move):
+    brokers, limit = ConfigResource.all_brokers(), "5000000"
+    move.callback(move.source.alter_configs, {brokers: {}})
+    move.source.incremental_alter_configs({brokers: [ConfigChange("message.max.bytes", limit)]})
+    assert move.copy()[::2] == (0, "")
+    assert move.option(move.destination, "max.message.bytes") == limit
+
+
+def test_a_delayed_record_that_was_delivered_is_not_missing(move):
+    delayed = delay_topic_of(move.topic)
+    move.producer.send_later(move.topic, b"delivered", delay_s=0.4)
+    move.producer.flush()
+    move.source.alter_group_offsets(delayed, {(delayed, 0): 1})
+    assert move.copy()[::2] == (0, "")

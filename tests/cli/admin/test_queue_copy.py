@@ -38,7 +38,7 @@ from minikafka.tasks.admin.stored import StoredQueue
 from minikafka.tasks.formats.hook_log import CHECKPOINT_KEY, Checkpoint, TopicEnds
 from minikafka.tasks.formats.names import owned_by
 from minikafka.tasks.sending import close_senders
-from minikafka.tasks.worker import hook_sender
+from minikafka.tasks.worker import hook_sender, scheduler
 from minikafka.tasks.worker.upkeep import Upkeep
 from minikafka.testing import Broker
 from minikafka.transport.connector import PLAINTEXT
@@ -344,6 +344,27 @@ def test_a_worker_that_waits_for_an_incomplete_copy_moves_delayed_jobs_after_a_r
     with new.running_worker():
         new.command("queue", "resume", new.name)
         block_until(lambda: new.calls)
+
+
+def test_a_worker_stores_no_hooks_or_schedules_in_an_incomplete_copy(old, new, monkeypatch):
+    monkeypatch.setattr(scheduler, "PATIENCE_MS", 0)
+    monkeypatch.setattr(scheduler, "sleep", sleep := mock.Mock(wraps=scheduler.sleep))
+    old.task.enqueue("waiting")
+    new.task.schedule(cron="0 0 29 2 *", args=["tick"])
+    assert stop_copy(old, new, "_write").status == 1
+    with new.running_worker():
+        block_until(lambda: mock.call(scheduler.TURN_MS / 1000) in sleep.call_args_list)
+    assert new.topics().isdisjoint([new.owned.hooks, new.owned.schedules])
+
+
+def test_a_cancellation_during_a_final_copy_fails_it(old, new, monkeypatch):
+    async def write_and_cancel(destination, records, write=QueueDestination._write):
+        await write(destination, records)
+        await asyncio.to_thread(old.queue.cancel, job.id)
+
+    job = old.task.using(run_after=HOUR).enqueue("delayed")
+    monkeypatch.setattr(QueueDestination, "_write", write_and_cancel)
+    assert [old.copy_to(new, "--final").status for _ in range(2)] == [1, 0]
 
 
 def test_jobs_that_a_consumer_group_has_finished_behind_a_long_one_stay_finished(
