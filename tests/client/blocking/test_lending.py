@@ -118,6 +118,22 @@ def test_an_error_of_a_deserializer_comes_at_its_record(shared_broker, name):
         assert consumer.getone().offset == 5
 
 
+def test_an_error_at_the_end_of_a_loan_does_not_wait_for_other_partitions(shared_broker):
+    options = {"group_id": None, "value_deserializer": pure(lambda data: 1 / (int(data) - TAKEN))}
+    name = fill(shared_broker, 2, 10**5)
+    with reading(shared_broker, name, **options) as consumer, pytest.raises(KafkaError):
+        consumer.getone()
+
+
+def test_a_read_after_the_time_of_an_offer_lets_the_loop_run(shared_broker, name, monkeypatch):
+    monkeypatch.setattr(lending, "OFFER_S", 0)
+    with consumer_of(shared_broker, name, group_id=None) as consumer:
+        wrapped = consumer.asyncio_client
+        with mock.patch.object(wrapped, "getone", wraps=wrapped.getone) as in_loop:
+            assert [consumer.getone().offset for _ in range(TAKEN)] == list(range(TAKEN))
+        assert in_loop.call_count == TAKEN
+
+
 @pytest.mark.parametrize("field", ["key", "value"])
 def test_other_deserializers_run_only_when_their_record_is_read(shared_broker, field):
     name, calls = TopicPartition(uuid.uuid4().hex, 0), []

@@ -124,6 +124,15 @@ def test_a_value_is_serialized_once_and_outside_the_loop_only_if_that_is_pure(le
     assert in_loop == [not is_marked, not is_marked, True, True]
 
 
+def test_a_key_serializer_that_is_not_pure_runs_in_the_loop(leader):
+    def place(_: object) -> bytes:
+        return b"loop" if background_loop().is_current_thread else b"caller"
+
+    with producer_of(leader, key_serializer=place) as producer:
+        producer.send("t", b"v", "k")
+    assert [each.key for each in records_of(leader)] == [b"loop"]
+
+
 def test_the_clock_is_read_once_for_each_record(leader):
     with producer_of(leader, wall_clock=itertools.count(1).__next__) as producer:
         for size_bytes in (1, posting.MAX_POSTED_RECORD_BYTES, 1):
