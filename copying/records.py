@@ -26,6 +26,7 @@ from ..client.reading import Reader
 from ..client.record import ConsumerRecord, OffsetAndMetadata
 from ..protocol.batch import BatchHeader
 from ..protocol.compression import CompressionType, compress
+from ..protocol.errors import ErrorCode
 from ..protocol.topic_partition import TopicPartition
 from .groups import Groups
 from .progress import COPY_GROUP, CopyProgress, PartitionCopy, progress_in
@@ -37,8 +38,16 @@ POLL_MS: Final = 1000
 POLL_RECORDS: Final = 5000
 SAVE_EVERY_RECORDS: Final = 100_000
 BATCH_BYTES: Final = 256 << 10
+CODEC_REFUSED: Final = (
+    ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
+    ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT,
+)
 
 Records = dict[TopicPartition, ConsumerRecord]
+
+
+class CompressedRefused(CopyFailed):
+    """The destination does not support a codec, but may accept uncompressed records."""
 
 
 async def source_ids(source: Side, topics: Iterable[str]) -> dict[str, str]:
@@ -50,13 +59,14 @@ async def source_ids(source: Side, topics: Iterable[str]) -> dict[str, str]:
 class RecordCopier:
     """Copies the records of partitions. Call `prepare`, and then `copy`."""
 
-    def __init__(self, run: Run, reader: Reader) -> None:
+    def __init__(self, run: Run, reader: Reader, *, compresses: bool = True) -> None:
         """`reader` is a started consumer of the source."""
         self.copies: dict[TopicPartition, PartitionCopy] = {}
         self.count = 0
         """The number of records written."""
         self._run = run
         self._reader = reader
+        self._compresses = compresses
         self._source_ids: dict[str, str] = {}
         self._to_read: dict[TopicPartition, range] = {}
         self._last_written: Records = {}
@@ -136,10 +146,19 @@ class RecordCopier:
             except KafkaError as error:
                 self._in_flight.count_answered()  # Otherwise the producer logs each error.
                 message = f"the copy stopped: {error}; run the command again to resume it"
+                first = self._in_flight.first_error or error
+                if (
+                    self._last_codec
+                    and isinstance(first, KafkaError)
+                    and first.code in CODEC_REFUSED
+                ):
+                    raise CompressedRefused(str(first)) from error
                 raise CopyFailed(message) from error
 
     async def _copy_topic(self, partitions: list[TopicPartition]) -> None:
         reader = self._reader
+        [options] = (await self._run.destination.options_of([partitions[0].topic])).values()
+        limit_bytes = int(options.get("max.message.bytes") or 0)
         reader.assign(partitions)
         reader.watch_batches(self._count_codec)
         self._codecs.clear()
@@ -148,7 +167,7 @@ class RecordCopier:
         while partitions := [name for name in partitions if not await self._stop_at_end(name)]:
             for name, records in (await reader.getmany(POLL_MS, POLL_RECORDS)).items():
                 usual = max(self._codecs, key=self._codecs.__getitem__, default=0)
-                for codec, some in groupby(records, partial(_codec_for, usual)):
+                for codec, some in groupby(records, partial(_codec_for, usual, limit_bytes)):
                     await self._write(await self._producer(codec), name, some)
             if self._total:
                 self._run.progress("records copied", min(self.count, self._total), self._total)
@@ -162,7 +181,7 @@ class RecordCopier:
         return is_copied
 
     def _count_codec(self, header: BatchHeader) -> None:
-        if header.compression:
+        if header.compression and self._compresses:
             self._codecs[header.compression] += header.record_count
 
     async def _producer(self, codec: int) -> Producer:
@@ -254,10 +273,10 @@ async def _last_records(side: Side, ends: Mapping[TopicPartition, int]) -> Recor
     return found
 
 
-def _codec_for(usual: int, record: ConsumerRecord) -> int:
+def _codec_for(usual: int, limit_bytes: int, record: ConsumerRecord) -> int:
     """Return the `usual` codec, or 0 if that could make a large record exceed its topic's limit."""
     value = record.value or b""
-    grows = len(value) > BATCH_BYTES and len(compress(usual, value)) > len(value)
+    grows = len(value) > limit_bytes // 2 and len(compress(usual, value)) > len(value)
     return 0 if grows else usual
 
 

@@ -17,7 +17,7 @@ from .groups import read_groups, write_groups
 from .missing import check_groups
 from .options import has_policy
 from .progress import COPY_GROUP
-from .records import RecordCopier
+from .records import CompressedRefused, RecordCopier
 from .run import Run, Side
 from .transactions import wait_for_transactions
 
@@ -55,15 +55,23 @@ async def _copy(run: Run, names: Sequence[str]) -> CopiedTopics:
     async with run.source.reader() as reader:
         copier = RecordCopier(run, reader)
         await copier.prepare(partitions, groups, compacted)
+        earlier_count = sum(each.end for each in copier.copies.values())
         await warn_of_retention(run, options)
         await _set_timestamp_types(run.destination, dict.fromkeys(names, "CreateTime"))
         try:
+            await copier.copy()
+        except CompressedRefused as error:
+            run.say(f"continuing without compression, because of this refusal: {error}")
+            reader.assign([])  # This drops its positions and pauses.
+            copier = RecordCopier(run, reader, compresses=False)
+            await copier.prepare(partitions, groups, compacted)
             await copier.copy()
         finally:
             await _set_timestamp_types(run.destination, timestamp_types)
     group_count = await write_groups(run, groups, copier.copies)
     await check_groups(run, groups, await read_groups(run.source, partitions))
-    return CopiedTopics(copier.count, len(partitions), group_count)
+    count = sum(each.progress.destination for each in copier.copies.values()) - earlier_count
+    return CopiedTopics(count, len(partitions), group_count)
 
 
 async def _set_timestamp_types(destination: Side, wanted: Mapping[str, str | None]) -> None:

@@ -128,13 +128,21 @@ def test_each_topic_keeps_its_codec_and_its_order(move, brokers):
 
 
 def test_a_record_that_fits_only_without_compression_is_copied(move, brokers):
-    values = [b"first", random.Random(0).randbytes(300_000), b"last"]
-    limit = ConfigChange("max.message.bytes", "300100")
+    values = [b"first", random.Random(0).randbytes(3000), b"last"]
+    limit = ConfigChange("max.message.bytes", "3075")
     move.source.incremental_alter_configs({ConfigResource.topic(move.topic): [limit]})
     move.new_producer(compression_type="gzip").send_and_wait(move.topic, values[0])
     move.send(values[1]), move.send(values[2])
     assert move.copy()[::2] == (0, "")
     assert [each.value for each in brokers[1].records(move.topic)] == values
+
+
+def test_a_destination_that_refuses_the_codec_gets_plain_records(move, brokers):
+    move.new_producer(compression_type="zstd").send_and_wait(move.topic, b"value")
+    with brokers[1].faults.error("Produce", "UNSUPPORTED_COMPRESSION_TYPE", count=1):
+        status, out, _ = move.copy()
+    assert (status, "1 record" in out) == (0, True)
+    assert [each.value for each in brokers[1].records(move.topic)] == [b"value"]
 
 
 def test_a_new_topic_gets_the_size_limit_of_the_brokers_at_the_source(move):
