@@ -57,7 +57,7 @@ async def draw_replica(replica: Replica) -> Tree:
     except UnsupportedByCluster:  # Apache Kafka does not describe its segments.
         return Tree(label)
     offsets = await replica.offsets()
-    tree = Tree(f"{label}, offsets {offsets.start} to {offsets.end}")
+    tree = Tree(f"{label}, start offset {offsets.start}, next offset {offsets.end}")
     for segment in segments:
         tree.add(
             f"segment {segment.base_offset}: {segment.record_count:,} records, "
