@@ -35,12 +35,14 @@ def texts(found: NodeEvents) -> list[str]:
 
 
 def test_an_event_is_a_log_line_with_its_source(recent: RecentEvents) -> None:
-    log.warning("broker %d is fenced", 3)
+    source = events.__file__, 7
+    log.handle(
+        log.makeRecord(log.name, logging.WARNING, *source, "broker %d is fenced", (3,), None)
+    )
     (event,) = recent.read(0, is_detailed=False).events
     assert (event.node_id, event.level, event.area) == (2, "warning", "controller")
     assert event.text == "broker 3 is fenced"
-    assert event.file == "tests/broker/runtime/test_events.py"
-    assert event.line > 0
+    assert (event.file, event.line) == ("broker/runtime/events.py", 7)
 
 
 def test_an_error_is_part_of_the_text(recent: RecentEvents) -> None:
