@@ -7,7 +7,7 @@
     promises    a test file for each module, links and `path::symbol` in the documents,
                 a decision for each dependency, a change log for each version
 
-Who may import whom is kept by import-linter: see .ci/imports.toml. Every check gathers all that it
+import-linter checks the import rules: see .ci/imports.toml. Every check gathers all that it
 finds, so that one run tells everything; each complaint begins with file and line.
 """
 
