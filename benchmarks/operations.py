@@ -1,7 +1,7 @@
 """What an operator does, as docs/operations.md and docs/production.md describe it.
 
-The clusters have the topics and groups of `tests/aged.py`. Each operation returns when it is
-complete, and raises BrokerError or TimeoutError if it fails.
+The clusters have the topics and groups of `tests/support/aged.py`. Each operation returns when
+it is complete, and raises BrokerError or TimeoutError if it fails.
 """
 
 import shlex
@@ -28,7 +28,7 @@ from minikafka.protocol.api.list_transactions import (
 )
 from minikafka.protocol.api.offset_fetch import OffsetFetchRequest, OffsetFetchRequestGroup
 from minikafka.sync import AdminClient
-from minikafka.tests.aged import ABORTS, EVENTS, TOPICS
+from minikafka.tests.support.aged import ABORTS, EVENTS, TOPICS
 
 from . import wire
 from .cluster import START_S, Cluster

@@ -18,10 +18,10 @@ from minikafka.client.network import retry_log
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 
-from . import effort
-from .parallel import FilesInOrder, SimulationsFirst, sort_by_duration
-from .quick import MARKER, QuickRun, passed_in_quick_run, shortened
-from .waiting import with_deadline
+from .support import effort
+from .support.parallel import FilesInOrder, SimulationsFirst, sort_by_duration
+from .support.quick import MARKER, QuickRun, passed_in_quick_run, shortened
+from .support.waiting import with_deadline
 
 DEFAULT_LEVELS = {"": logging.WARNING, "minikafka": 0, "minikafka.client": 0}
 

@@ -1,7 +1,7 @@
 """What the documents print comes from the code, and what the README tells people to type works.
 
     <!-- printed: NAME -->                 a table or listing: what PRINTED[NAME] returns
-    <!-- printed: reference of NAMES -->   docstrings and options: see tests/reference.py
+    <!-- printed: reference of NAMES -->   docstrings and options: see tests/support/reference.py
     <!-- printed: the program above -->    what the ```python block before it prints
     <!-- printed: $ minikafka ... -->      what the command prints where the programs before it ran
     ...
@@ -68,9 +68,9 @@ from minikafka.testing.broker import Broker
 from minikafka.testing.cluster import Cluster
 from minikafka.tutorials.checks import programs
 
-from . import reference
-from .cli.conftest import read_output
-from .record_path import (
+from .support import reference
+from .support.commands import read_output
+from .support.record_path import (
     failover_path,
     fetch_path,
     job_path,
@@ -78,8 +78,8 @@ from .record_path import (
     repair_path,
     replicated_write_path,
 )
-from .state_diagrams import diagram
-from .waiting import DEADLINE_S, time_limit
+from .support.state_diagrams import diagram
+from .support.waiting import DEADLINE_S, time_limit
 
 ROOT = Path(__file__).parent.parent
 DOCUMENTS = (*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md")))

@@ -13,7 +13,6 @@ finds, so that one run tells everything; each complaint begins with file and lin
 
 import ast
 import gc
-import json
 import re
 import sys
 import tomllib
@@ -29,7 +28,17 @@ from grimp import build_graph
 from minikafka import __version__
 from minikafka.protocol.api import API_MODULES
 
-ROOT = Path(__file__).parent.parent
+from .support.checkout import ROOT
+from .support.documents import (
+    CODE_REFERENCE,
+    LINK,
+    is_code,
+    leads_somewhere,
+    name,
+    text,
+    tree,
+)
+
 PACKAGES = (
     "protocol",
     "transport",
@@ -65,11 +74,8 @@ OFTEN_MOCKED = {
 }
 """Functions that the tests of users replace or seed, and what to use instead."""
 
-CODE_REFERENCE = re.compile(r"`([\w./-]+\.py)(?:::([\w.]+))?`")
 READERS_FILE = "my_broker.py"
 """Readers of the tutorials write this file. It is not in the repository."""
-LINK = re.compile(r"(?<![!\w])\[[^\]]*\]\(([^)\s]+)\)")
-"""A link in a line of Markdown, but not a picture, and not a call in code: `APIS[key](request)`."""
 
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
@@ -110,23 +116,6 @@ def all_code() -> Iterator[Path]:
 def under(directory: str, suffix: str) -> list[Path]:
     """The files with this suffix below a directory, in order."""
     return sorted((ROOT / directory).rglob(f"*.{suffix}"))
-
-
-def name(path: Path) -> str:
-    """How a complaint names a file."""
-    return path.relative_to(ROOT).as_posix()
-
-
-@cache
-def text(path: Path) -> str:
-    """The content of a file."""
-    return path.read_text(encoding="utf-8")
-
-
-@cache
-def tree(path: Path) -> ast.Module:
-    """The parsed file."""
-    return ast.parse(text(path), name(path))
 
 
 def docstring(path: Path) -> str:
@@ -316,7 +305,7 @@ def outermost(module: ast.Module) -> ast.Module:
 def test_tests_reach_the_parts_of_a_node_through_one_accessor():
     private = re.compile(r"\b(?:node|nodes\[\w+\])\._[a-z]")
     none_of(
-        f"{name(path)}:{number}: use `parts_of` in tests/parts.py"
+        f"{name(path)}:{number}: use `parts_of` in tests/support/parts.py"
         for path in (ROOT / "tests").rglob("*.py")
         for number, line in enumerate(path.read_text().splitlines(), 1)
         if private.search(line)
@@ -355,33 +344,6 @@ def test_documents_name_code_that_exists():
     )
 
 
-def is_code(path: str, symbol: str | None) -> bool:
-    """Whether the file exists and, if a symbol is given (`name`, `Class.method`), defines it."""
-    file = ROOT / path
-    if not file.is_file():
-        return False
-    scope: list[ast.stmt] = tree(file).body
-    for part in symbol.split(".") if symbol else ():
-        node = next((node for node in scope if part in defined_by(node)), None)
-        if node is None:
-            return False
-        scope = node.body if isinstance(node, ast.ClassDef) else []
-    return True
-
-
-def defined_by(node: ast.stmt) -> list[str]:
-    """The names that a statement defines."""
-    match node:
-        case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():
-            return [node.name]
-        case ast.Assign():
-            return [target.id for target in node.targets if isinstance(target, ast.Name)]
-        case ast.AnnAssign(target=ast.Name(id=variable)):
-            return [variable]
-        case _:
-            return []
-
-
 def test_links_in_documents_lead_somewhere():
     none_of(
         f"{name(path)}:{number}: {target} leads nowhere"
@@ -399,23 +361,6 @@ def test_pages_that_the_source_names_exist():
         for target in re.findall(r"\bdocs/[\w/.-]+\.md(?:#[\w-]+)?", text(path))
         if not leads_somewhere(ROOT / "README.md", target)
     )
-
-
-def leads_somewhere(document: Path, target: str) -> bool:
-    """Whether a relative link's file exists, and has the heading if it names one."""
-    path, _, anchor = target.partition("#")
-    file = (document.parent / path).resolve() if path else document
-    return file.exists() and (not anchor or anchor in headings(file))
-
-
-def headings(document: Path) -> set[str]:
-    """The anchors of a document's headings, spelled as the forges spell them."""
-    content = text(document)
-    if document.suffix == ".ipynb":
-        cells = (each for each in json.loads(content)["cells"] if each["cell_type"] == "markdown")
-        content = "\n".join("".join(each["source"]) for each in cells)
-    titles = re.findall(r"^#+ (.+)$", content, re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", title.lower()).strip().replace(" ", "-") for title in titles}
 
 
 def test_whatever_is_imported_is_required():

@@ -1,4 +1,4 @@
-"""A node with the history of a year (`tests/aged.py`) beside a young one; both grow to three.
+"""A node with a year of history (`tests/support/aged.py`) beside a young one; both grow to three.
 
 The aged node has:
 
@@ -40,7 +40,7 @@ from minikafka.protocol.api.fetch import FetchResponse
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
 from minikafka.protocol.api.list_groups import ListGroupsRequest, ListGroupsResponse
 from minikafka.sync import AdminClient
-from minikafka.tests.aged import EVENTS, TOPICS, History, age
+from minikafka.tests.support.aged import EVENTS, TOPICS, History, age
 
 from .. import operations, wire
 from ..cluster import Cluster

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from minikafka.tests import postgres
+from minikafka.tests.support import postgres
 
 from ..cluster import Cluster
 from ..jobs import outbox

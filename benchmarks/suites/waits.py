@@ -13,7 +13,7 @@ from minikafka.protocol.api.list_transactions import (
     ListTransactionsResponse,
 )
 from minikafka.protocol.batch import iterate_batches, read_header
-from minikafka.tests.aged import aborted_transactions
+from minikafka.tests.support.aged import aborted_transactions
 
 from .. import wire
 from ..cluster import Cluster

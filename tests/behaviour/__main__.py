@@ -13,8 +13,8 @@ from typing import Final
 
 from minikafka.testing import Cluster
 
-from ..clients.installed import NODE_MODULES
 from ..kafka import apache_kafka
+from ..support.adapters.installed import NODE_MODULES
 from .programs import HERE, commands
 from .scenarios import OPTIONS, SCENARIOS, Outcome, Scenario, run
 

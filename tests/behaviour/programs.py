@@ -9,8 +9,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
-from ..clients.installed import CACHE, NODE_MODULES, node_command
 from ..kafka import apache_kafka
+from ..support.adapters.installed import CACHE, NODE_MODULES, node_command
 
 HERE: Final = Path(__file__).parent
 DEADLINE_S: Final = 60.0

@@ -8,8 +8,8 @@ import logging
 import os
 import sys
 
-from ..clients import library
-from ..clients.client import Library
+from ..support.adapters import library
+from ..support.adapters.client import Library
 
 FIRST, SECOND = b"first", b"second"
 

@@ -6,7 +6,7 @@ import pytest
 
 from minikafka.testing import Broker
 
-from .. import effort
+from ..support import effort
 from .programs import PYTHON_CLIENTS, Program
 
 ERRORS = {

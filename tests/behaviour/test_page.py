@@ -4,7 +4,7 @@ import pytest
 
 from minikafka.testing import Cluster
 
-from .. import effort
+from ..support import effort
 from .__main__ import PAGE, describe
 from .programs import PYTHON_CLIENTS
 from .scenarios import SCENARIOS, run

@@ -13,8 +13,8 @@ from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.node.node import Node
 from minikafka.testing.ports import ReservedPorts
 
-from ..parts import parts_of
-from ..waiting import DEADLINE_S, until
+from ..support.parts import parts_of
+from ..support.waiting import DEADLINE_S, until
 from .in_process import RawClient
 
 

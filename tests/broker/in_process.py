@@ -60,9 +60,9 @@ from minikafka.protocol.primitives import Buffer
 from minikafka.protocol.records import BatchBuilder, Record, iterate, iterate_batches
 from minikafka.protocol.schema import schema_of
 
-from ..parts import parts_of
-from ..patient_loop import PatientLoop
-from ..waiting import DEADLINE_S
+from ..support.parts import parts_of
+from ..support.patient_loop import PatientLoop
+from ..support.waiting import DEADLINE_S
 
 LONG_WAIT_MS = 600_000
 """The wait of a fetch that an event has to end: longer than DEADLINE_S, so that none expires."""

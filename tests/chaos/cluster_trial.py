@@ -23,11 +23,11 @@ from minikafka import KafkaError
 from minikafka.sync import AdminClient
 from minikafka.testing.replica_files import differing_partitions
 
-from ..agreement import Cluster
 from ..history.workload import PARTITIONS as WITNESSED_PARTITIONS
 from ..history.workload import TOPIC as WITNESSED
 from ..history.workload import Workload
-from ..waiting import DEADLINE_S
+from ..support.agreement import Cluster
+from ..support.waiting import DEADLINE_S
 from .cluster_faults import Fault
 from .committers import COMMITTERS, Commits
 from .load import Load

@@ -12,9 +12,9 @@ from typing import TypeAlias
 
 from minikafka import TopicPartition
 
-from ..clients import library
-from ..clients.client import next_offsets
-from ..waiting import DEADLINE_S
+from ..support.adapters import library
+from ..support.adapters.client import next_offsets
+from ..support.waiting import DEADLINE_S
 from .progress import Progress
 
 POLL_MS = 200

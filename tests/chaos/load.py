@@ -10,8 +10,8 @@ from confluent_kafka import KafkaException
 from minikafka.protocol.records import Record
 from minikafka.testing.ledger import Fault
 
-from ..clients.confluent_client import ConfluentClient
-from ..waiting import DEADLINE_S
+from ..support.adapters.confluent_client import ConfluentClient
+from ..support.waiting import DEADLINE_S
 from .producers import PARTITIONS, Produce, Sent, faults_of
 from .progress import Progress
 

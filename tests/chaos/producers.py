@@ -14,7 +14,7 @@ from typing import Any, TypeAlias
 from minikafka.protocol.records import Record
 from minikafka.testing.ledger import Fault, Ledger
 
-from ..clients import LIBRARIES, library
+from ..support.adapters import LIBRARIES, library
 
 PARTITIONS = 3
 IN_FLIGHT = 500

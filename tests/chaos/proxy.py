@@ -34,7 +34,7 @@ from random import Random
 from types import TracebackType
 from typing import Any, Final, TypeVar
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 CHUNK_BYTES: Final = 65_536
 MAX_CHUNKS: Final = 64

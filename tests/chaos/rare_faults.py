@@ -14,9 +14,9 @@ from uuid import uuid4
 from minikafka import ElectionType, KafkaError, NewTopic, TopicPartition
 from minikafka.sync import AdminClient, Producer
 
-from ..clients.confluent_client import confluent
 from ..stored.content import read_records
-from ..waiting import carry_out
+from ..support.adapters.confluent_client import confluent
+from ..support.waiting import carry_out
 from .cluster_faults import HOLD_S, Fault
 from .cluster_trial import LIVENESS_S, LOOK_TIMEOUT_MS, ClusterTrial
 

@@ -19,7 +19,7 @@ from random import Random
 
 import pytest
 
-from .. import effort
+from ..support import effort
 from . import cluster_faults
 from .cluster_faults import Fault
 from .cluster_trial import ClusterTrial

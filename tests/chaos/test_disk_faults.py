@@ -33,8 +33,8 @@ from ..broker.in_process import (
     produce_request,
     records_of,
 )
-from ..volumes import small_volume
-from ..waiting import DEADLINE_MS, DEADLINE_S, until
+from ..support.volumes import small_volume
+from ..support.waiting import DEADLINE_MS, DEADLINE_S, until
 
 TOPIC = "orders"
 StartNode: TypeAlias = Callable[..., Broker]

@@ -15,7 +15,7 @@ import pytest
 
 from minikafka import TopicPartition
 
-from ..waiting import DEADLINE_S, MAX_ATTEMPTS, carry_out
+from ..support.waiting import DEADLINE_S, MAX_ATTEMPTS, carry_out
 from .cluster_trial import IN_SYNC_LOOK_EVERY_S, REPLICAS, AdminClient, ClusterTrial
 
 WIDE_PARTITIONS = 12

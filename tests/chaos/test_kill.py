@@ -16,8 +16,8 @@ import pytest
 
 from minikafka.testing.broker import Broker
 
-from .. import effort
-from ..clients.confluent_client import ConfluentClient
+from ..support import effort
+from ..support.adapters.confluent_client import ConfluentClient
 from .load import Load
 from .producers import IMPATIENT, PARTITIONS
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 from .proxy import FaultyNetwork
 
 SHORT_S = 0.3

@@ -1,12 +1,7 @@
 """The shop of tutorials/demos takes orders while each of its processes gets SIGKILL."""
 
 import itertools
-import os
 import re
-import shlex
-import socket
-import subprocess
-import sys
 import threading
 from collections import Counter
 from collections.abc import Callable
@@ -19,43 +14,14 @@ import pytest
 
 from minikafka.testing import Broker
 
-from ..postgres import running_postgres
-from ..tutorials.test_shop import GUIDE, SHOP, STATES, states_in_events, write_the_guide
-from ..waiting import DEADLINE_S, block_until
-from .test_invoices import Partner, kill
+from ..support.applications import GUIDE, SHOP, STATES, states_in_events, write_the_guide
+from ..support.postgres import running_postgres
+from ..support.programs import Partner, Programs, kill
+from ..support.waiting import DEADLINE_S
 
 WORKER = "minikafka worker shop:billing shop:mail"
 ROWS = "SELECT id FROM minikafka_outbox WHERE queue <> '.relay'"
 UNFINISHED = f"SELECT number FROM orders WHERE state <> 'confirmed' UNION {ROWS}"
-
-
-class Programs:
-    """The processes of a web service, with one log and one port."""
-
-    def __init__(self, stack: ExitStack, directory: Path, log: Path, **variables: str) -> None:
-        self._stack, self._directory, self.log = stack, directory, log
-        self._variables = os.environ | variables | {"PATH": str(Path(sys.executable).parent)}
-        self._listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-        self.socket = self._listener.fileno()
-        url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
-        self.client = stack.enter_context(httpx.Client(base_url=url, timeout=DEADLINE_S))
-
-    def start(self, command: str) -> subprocess.Popen:
-        with self.log.open("ab") as log:
-            process = subprocess.Popen(
-                shlex.split(command.replace("uvicorn", f"uvicorn --fd {self.socket}")),
-                cwd=self._directory,
-                env=self._variables,
-                stdout=log,
-                stderr=log,
-                pass_fds=[self.socket],
-                start_new_session=True,
-            )
-        self._stack.callback(kill, process)
-        return process
-
-    def until(self, condition: Callable[[], object]) -> None:
-        block_until(condition, lambda: self.log.read_text()[-3000:])
 
 
 def check_the_shop(

@@ -19,8 +19,8 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer
 
-from ..agreement import Cluster
 from ..kafka import apache_kafka
+from ..support.agreement import Cluster
 from .cluster_trial import is_in_sync
 
 KILLS = int(os.environ.get("MINIKAFKA_STREAMS_KILLS", "1"))

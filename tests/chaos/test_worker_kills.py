@@ -23,8 +23,8 @@ import pytest
 from minikafka import AdminClient, DeadLetterTopic, NewTopic, Producer, TopicPartition
 from minikafka.testing import Cluster
 
-from .. import effort
-from ..waiting import DEADLINE_S, block_until
+from ..support import effort
+from ..support.waiting import DEADLINE_S, block_until
 from .worker_faults import ALL, SHORT, FaultTrial
 from .worker_life import CONCURRENCIES, DEAD_LETTER_TOPIC, GROUP, POISON
 from .worker_scaling import Scaling

@@ -23,10 +23,10 @@ from minikafka import TopicPartition
 from minikafka.sync import AdminClient
 from minikafka.testing.kafka import Kafka
 
-from ..clients import library
-from ..clients.client import next_offsets
-from ..clients.confluent_client import ConfluentClient, confluent
-from ..clients.transactions import LibraryTransactions
+from ..support.adapters import library
+from ..support.adapters.client import next_offsets
+from ..support.adapters.confluent_client import ConfluentClient, confluent
+from ..support.adapters.transactions import LibraryTransactions
 from .producers import PARTITIONS
 from .progress import Progress
 

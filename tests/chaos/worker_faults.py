@@ -25,7 +25,7 @@ from random import Random
 from minikafka import AdminClient, ConfigResource, DeadLetterTopic, KafkaError, NewTopic, Producer
 from minikafka.client.delay.steps import delay_topic_of
 
-from ..waiting import DEADLINE_S, LOOK_EVERY_S
+from ..support.waiting import DEADLINE_S, LOOK_EVERY_S
 from .worker_life import DEAD_LETTER_TOPIC, REJECTED, WrongClock
 
 SHORT = ("vanished node", "wrong clock", "deleted delay topic", "deleted dead letter topic")

@@ -17,7 +17,7 @@ from typing import Any
 from minikafka import AdminClient, Consumer, ConsumerRecord, NewTopic, Producer, Tasks, Worker
 from minikafka.client.work.partitions.finished import decode
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 PARTITIONS = 4
 STOP_TIMEOUT_S = 1.0

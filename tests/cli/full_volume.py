@@ -12,7 +12,7 @@ from minikafka import KafkaError, NewTopic, TopicPartition
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker
 
-from ..agreement import Cluster, create_topics
+from ..support.agreement import Cluster, create_topics
 
 OPTIONS = ("-c", "log.retention.check.interval.ms=100")
 VALUE = bytes(200_000)

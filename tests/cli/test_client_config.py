@@ -17,9 +17,9 @@ from minikafka.testing.broker import Broker
 from minikafka.ui.listener import Listener
 from minikafka.ui.process import UiProcess
 
-from ..certificates import authority_pem, identity
+from ..support.certificates import authority_pem, identity
+from ..support.waiting import DEADLINE_S
 from ..transport.secure_front import PASSWORD, USER, SecureFront
-from ..waiting import DEADLINE_S
 
 JAVA = r"""# Required connection configs
 bootstrap.servers = SASL_SSL://SERVERS

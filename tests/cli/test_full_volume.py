@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from .. import effort
+from ..support import effort
 
 NEW_NAMESPACE = ("unshare", "-rm")
 TIMEOUT_S = 300

@@ -5,7 +5,7 @@ import pytest
 
 from minikafka.cli.main import COMMANDS, cli
 
-from .conftest import Command
+from ..support.commands import Command
 
 
 def _groups() -> list[tuple[str, ...]]:

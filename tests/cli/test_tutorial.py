@@ -9,10 +9,10 @@ from minikafka.tutorials import course_copy
 from minikafka.tutorials.checks import programs
 from minikafka.tutorials.stages import stage, unsolved
 
-from ..test_tidy import LINK
+from ..support.commands import Command
+from ..support.documents import LINK
+from ..support.waiting import DEADLINE_S
 from ..tutorials import notebooks
-from ..waiting import DEADLINE_S
-from .conftest import Command
 
 
 @pytest.fixture(autouse=True)

@@ -8,7 +8,7 @@ import pytest
 from minikafka import AdminClient
 from minikafka.testing.broker import Broker
 
-from ..patient_loop import PatientLoop
+from ..support.patient_loop import PatientLoop
 from ..transport.scripted_broker import ScriptedBroker
 from .cluster import Cluster
 from .coordination import FIND_COORDINATOR, coordinated_by

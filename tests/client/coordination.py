@@ -14,8 +14,8 @@ from minikafka.protocol.api.find_coordinator import (
     FindCoordinatorResponse,
 )
 
+from ..support.waiting import DEADLINE_MS
 from ..transport.scripted_broker import ScriptedBroker
-from ..waiting import DEADLINE_MS
 
 FIND_COORDINATOR = 10
 

@@ -39,8 +39,8 @@ from minikafka.protocol.api.sync_group import SyncGroupRequest, SyncGroupRespons
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import Record, build_batch
 
+from ..support.waiting import DEADLINE_MS, until
 from ..transport.scripted_broker import FETCH, LIST_OFFSETS, METADATA, ScriptedBroker, response_to
-from ..waiting import DEADLINE_MS, until
 from .coordination import FIND_COORDINATOR, coordinated_by
 
 OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, SYNC_GROUP = 8, 9, 11, 12, 13, 14

@@ -32,6 +32,7 @@ from minikafka.protocol.errors import ErrorCode, InvalidRecord
 from minikafka.serializers import json_deserializer, json_serializer, utf8_serializer
 from minikafka.testing.broker import Broker
 
+from ..support.waiting import until
 from ..transport.scripted_broker import (
     FETCH,
     LIST_OFFSETS,
@@ -40,7 +41,6 @@ from ..transport.scripted_broker import (
     SILENCE,
     ScriptedBroker,
 )
-from ..waiting import until
 from .cluster import Cluster, produce_with
 
 HANG_S = 30.0

@@ -14,9 +14,7 @@ import asyncio
 import contextlib
 import inspect
 import itertools
-import types
-import uuid
-from collections.abc import Awaitable, Callable, Coroutine, Generator
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 import pytest
@@ -39,62 +37,12 @@ from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.lifecycle import tasks
 from minikafka.testing.broker import Broker
 
-from ..waiting import DEADLINE_MS, DEADLINE_S
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
+from .interruption import MAX_POINTS, Interruption
 
-MAX_POINTS = 60
-"""Only a call that retries gets this far, and then repeats its await points."""
 TOPIC = "numbers"
 NAME = TopicPartition(TOPIC, 0)
 COUNT = 4
-
-
-class Interruption:
-    """Cancels one call at its await point with this number."""
-
-    def __init__(self, address: str, point: int, moment: str) -> None:
-        self.options: dict[str, Any] = {"bootstrap_servers": address, "retry_backoff_ms": 1}
-        self.name = uuid.uuid4().hex
-        """A new name for a group or a transactional id; it is also the key of the records."""
-        self.has_happened = False
-        self._point = point
-        self._moment = moment
-        self._scene = asyncio.current_task()
-
-    async def run(self, call: Coroutine[Any, Any, Any]) -> Any:
-        """Return the result of the call, or None if it was cancelled."""
-
-        async def stepped() -> Any:
-            return await self._steps(call)
-
-        task = asyncio.create_task(stepped())
-        await asyncio.wait([task])
-        assert task.cancelled() == self.has_happened
-        return None if task.cancelled() else task.result()
-
-    @types.coroutine
-    def _steps(self, call: Coroutine[Any, Any, Any]) -> Generator[Any, None, Any]:
-        error: BaseException | None = None
-        for point in itertools.count():
-            try:
-                awaited = call.send(None) if error is None else call.throw(error)
-            except StopIteration as stop:
-                return stop.value
-            if point == self._point or (self.has_happened and self._moment == "always"):
-                self.has_happened = True
-                self._cancel(awaited)
-            try:
-                error = yield awaited
-            except BaseException as thrown:  # noqa: BLE001 - it is passed on to the call
-                error = thrown
-
-    def _cancel(self, awaited: Any) -> None:
-        task = asyncio.current_task()
-        assert task is not None
-        if self._moment == "after" and awaited is not None:
-            awaited.add_done_callback(lambda _: task.cancel())
-        else:
-            for each in asyncio.all_tasks() - {self._scene} if self._moment == "all" else [task]:
-                each.cancel()
 
 
 Scene = Callable[[Interruption], Awaitable[None]]

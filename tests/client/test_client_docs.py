@@ -10,7 +10,7 @@ import pytest
 
 import minikafka
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 DOCUMENT = Path(__file__).parent.parent.parent / "docs" / "client.md"
 TEXT = DOCUMENT.read_text()

@@ -26,9 +26,9 @@ from minikafka.protocol.control_frame import CONTROL_LISTENER
 from minikafka.protocol.errors import BrokerNotAvailable, ErrorCode, UnknownTopicOrPartition
 from minikafka.testing.broker import Broker
 
-from ..agreement import Cluster as LocalCluster
+from ..support.agreement import Cluster as LocalCluster
+from ..support.waiting import DEADLINE_S
 from ..transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker
-from ..waiting import DEADLINE_S
 from .cluster import Cluster as ScriptedCluster
 
 DESCRIBE_CONFIGS = 32

@@ -7,7 +7,7 @@ import pytest
 from minikafka import Consumer, RebalanceListener, ShareConsumer, TopicPartition
 from minikafka.client.record import ConsumerRecord, ShareRecord
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 
 async def test_a_consumer_that_is_handed_over_obeys_and_commits_nothing(shared_broker):

@@ -22,7 +22,7 @@ from minikafka import NewTopic, TopicPartition, sync
 from minikafka.protocol.errors import GroupIdNotFound
 from minikafka.testing.broker import Broker
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 from .host_programs import COUNT, FAILS_AT
 
 PROGRAMS = Path(__file__).with_name("host_programs.py")

@@ -20,8 +20,8 @@ from minikafka.transport.addresses import format_address
 
 from ..broker.handlers.with_acls import with_acls
 from ..broker.in_process import CLIENT_ID, batch_of
-from ..parts import parts_of
-from ..waiting import DEADLINE_S
+from ..support.parts import parts_of
+from ..support.waiting import DEADLINE_S
 
 READING = {"group_id": "billing", "auto_offset_reset": "earliest"}
 ORDERS = {"topic": ("orders",)}

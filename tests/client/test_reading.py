@@ -7,7 +7,7 @@ import pytest
 from minikafka import AdminClient, Producer, TopicPartition
 from minikafka.client.reading import Reader, Scan, ScanProgress, read_last, read_range
 
-from ..waiting import DEADLINE_MS
+from ..support.waiting import DEADLINE_MS
 
 
 @pytest.fixture

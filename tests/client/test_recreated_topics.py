@@ -2,21 +2,16 @@
 
 import asyncio
 import copy
-import uuid
-from typing import Any
 
 import pytest
 
 from minikafka import (
-    AdminClient,
     Consumer,
     ErrorCode,
     KafkaError,
-    NewTopic,
     Producer,
     ProducerRecord,
     RebalanceListener,
-    ShareConsumer,
     Tasks,
     TopicPartition,
     Worker,
@@ -24,52 +19,12 @@ from minikafka import (
 from minikafka.client.group.offsets import Commit
 from minikafka.client.work.shares import backlog
 
-from .. import effort
-from ..waiting import DEADLINE_MS, until
-from .work.test_forwarder import working
+from ..support import effort
+from ..support.waiting import DEADLINE_MS, until
+from .recreated_topic import topic as topic
+from .workers import working
 
 OLD, NEW = [b"old"] * 3, [b"new %d" % number for number in range(5)]
-
-
-class Topic:
-    """A topic, and a group with the same name."""
-
-    def __init__(self, servers: str, admin: AdminClient) -> None:
-        self.servers, self.admin, self.name = servers, admin, str(uuid.uuid4())
-        self.first = TopicPartition(self.name, 0)
-
-    async def create(self, values: list[bytes], partitions: int = 1) -> None:
-        await self.admin.create_topics([NewTopic(self.name, partitions, 1)])
-        await self.send(values)
-
-    async def create_again(self, values: list[bytes]) -> None:
-        await self.admin.delete_topics([self.name])
-        await self.create(values)
-
-    async def send(self, values: list[bytes], partition: int = 0) -> None:
-        async with Producer(bootstrap_servers=self.servers) as producer:
-            for value in values:
-                await producer.send(self.name, value, partition=partition)
-
-    def consumer(self, kind: str, **options: Any) -> Any:
-        """Return a consumer of this kind of group, or with "assign" or "no group"."""
-        options |= {"bootstrap_servers": self.servers, "allow_auto_create_topics": False}
-        options["group_id"] = None if kind == "no group" else self.name
-        if kind == "share":
-            return ShareConsumer(self.name, **options)
-        options = {"auto_offset_reset": "earliest", "enable_auto_commit": False} | options
-        if kind == "assign":
-            consumer = Consumer(**options)
-            consumer.assign([self.first])
-            return consumer
-        if kind == "cooperative":
-            options["partition_assignment_strategy"] = "cooperative-sticky"
-        protocol = "consumer" if kind == "consumer" else "classic"
-        return Consumer(self.name, group_protocol=protocol, **options)
-
-    async def committed(self) -> int | None:
-        found = await self.admin.list_group_offsets(self.name)
-        return found[self.first].offset if self.first in found else None
 
 
 class Pausing(RebalanceListener):
@@ -81,11 +36,6 @@ class Pausing(RebalanceListener):
     def on_partitions_assigned(self, assigned: set[TopicPartition]) -> None:
         if self.is_active:
             self.consumer.pause(*assigned)
-
-
-@pytest.fixture
-def topic(shared_broker, admin) -> Topic:
-    return Topic(shared_broker.bootstrap_servers, admin)
 
 
 @pytest.fixture(params=["by id", "by name"])

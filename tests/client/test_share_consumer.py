@@ -5,59 +5,22 @@ import contextlib
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from uuid import uuid4
 
 import pytest
 
 from minikafka import (
     AdminClient,
-    ConfigChange,
-    ConfigResource,
     ErrorCode,
     KafkaError,
-    NewTopic,
     Producer,
-    ShareConsumer,
     ShareRecord,
     TopicPartition,
     sync,
 )
 from minikafka.testing.broker import Broker
 
-from ..waiting import DEADLINE_MS, DEADLINE_S, until
-
-
-class Queue:
-    """A topic, and a share group of the same name that starts at its first record."""
-
-    def __init__(self, servers: str) -> None:
-        self.servers, self.name = servers, f"queue-{uuid4().hex}"
-
-    async def create(self, partition_count: int = 1, **configs: object) -> "Queue":
-        configs |= {"auto_offset_reset": "earliest"}
-        changes = [ConfigChange(f"share.{k.replace('_', '.')}", str(v)) for k, v in configs.items()]
-        group = ConfigResource.group(self.name)
-        async with AdminClient(bootstrap_servers=self.servers) as admin:
-            await admin.incremental_alter_configs({group: changes})
-            await admin.create_topics([NewTopic(self.name, partition_count, 1)])
-        return self
-
-    async def write(self, numbers: range, partition: int = 0, **options) -> None:
-        async with Producer(bootstrap_servers=self.servers, **options) as producer:
-            await producer.send_many(self.name, [b"%d" % n for n in numbers], partition=partition)
-
-    def member(self, kind=ShareConsumer, **options):
-        options = {"default_api_timeout_ms": DEADLINE_MS, "fetch_max_wait_ms": 50} | options
-        return kind(self.name, group_id=self.name, bootstrap_servers=self.servers, **options)
-
-    async def rest(self) -> list[tuple[int, int]]:
-        """Return number and delivery count of all that a new member gets from partition 0."""
-        await self.write(range(-1, 0))
-        async with self.member() as member:
-            records = await take(member, 1)
-            while records[-1].value != b"-1":
-                records += await take(member, 1)
-        return summary(records[:-1])
+from ..support.waiting import DEADLINE_MS, DEADLINE_S, until
+from .shared_topic import Queue, summary, take
 
 
 @pytest.fixture(scope="module")
@@ -71,20 +34,6 @@ async def queue(servers: str) -> Queue:
     queue = await Queue(servers).create()
     await queue.write(range(5))
     return queue
-
-
-async def take(member: ShareConsumer, count: int) -> list[ShareRecord]:
-    """Return exactly this many records."""
-    records: list[ShareRecord] = []
-    while len(records) < count:
-        batches = await member.getmany(DEADLINE_MS, count - len(records))
-        assert batches
-        records += [record for batch in batches.values() for record in batch]
-    return records
-
-
-def summary(records: list[ShareRecord]) -> list[tuple[int, int]]:
-    return sorted((int(record.value), record.delivery_count) for record in records)
 
 
 async def test_members_share_a_partition_and_get_only_what_they_ask_for(queue):

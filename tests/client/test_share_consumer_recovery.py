@@ -8,10 +8,10 @@ import pytest
 from minikafka import ShareConsumer, WrongCredentials
 from minikafka.client.lifecycle import tasks
 
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
 from ..transport.secure_front import PASSWORD, SecureFront
-from ..waiting import DEADLINE_MS, DEADLINE_S
-from .test_cancellation import MAX_POINTS, Interruption
-from .test_share_consumer import Queue, summary
+from .interruption import MAX_POINTS, Interruption
+from .shared_topic import Queue, summary
 
 
 @pytest.mark.long_except("after", "always")

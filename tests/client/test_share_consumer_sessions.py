@@ -29,11 +29,11 @@ from minikafka.protocol.api.share_group_heartbeat import (
     ShareGroupHeartbeatResponseTopic,
 )
 
+from ..support.waiting import DEADLINE_MS, until
 from ..transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker, response_to
-from ..waiting import DEADLINE_MS, until
 from .cluster import TOPIC_ID, Cluster
 from .coordination import FIND_COORDINATOR, coordinated_by
-from .share.test_acquired import batch, corrupt, fetched
+from .share.fetches import batch, corrupt, fetched
 
 LOCK_MS = 30_000
 

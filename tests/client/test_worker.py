@@ -44,7 +44,8 @@ from minikafka.testing.broker import Broker
 # The name under which another process can import it.
 from minikafka.tests.client.worker_handlers import NeedsDatabase, misbehave, note
 
-from ..waiting import DEADLINE_S, until
+from ..support.waiting import DEADLINE_S, until
+from .workers import consumer_of, read_all
 
 COUNT = 300
 KEYS = 7
@@ -114,16 +115,6 @@ async def topic(shared_broker: Broker, request: pytest.FixtureRequest) -> str:
     return name
 
 
-def consumer_of(broker: Broker, topic: str, **options: Any) -> Consumer:
-    """Return a consumer with the topic's own group, which starts at the first record."""
-    defaults: dict[str, Any] = {
-        "group_id": f"group of {topic}",
-        "auto_offset_reset": "earliest",
-        "fetch_max_wait_ms": 50,
-    }
-    return Consumer(topic, bootstrap_servers=broker.bootstrap_servers, **defaults | options)
-
-
 def all_done(statistics: WorkStatistics) -> bool:
     """Whether the worker has handled all records or given them up."""
     return statistics.done + statistics.failed >= COUNT
@@ -141,13 +132,6 @@ async def ends(broker: Broker, topic: str) -> dict[int, int]:
     async with Consumer(topic, bootstrap_servers=broker.bootstrap_servers) as consumer:
         offsets = await consumer.end_offsets([(topic, index) for index in range(PARTITIONS)])
     return {name.partition: offset for name, offset in offsets.items() if offset}
-
-
-async def read_all(broker: Broker, topic: str, count: int) -> list[ConsumerRecord]:
-    """Return the first `count` records of a topic."""
-    options: dict[str, Any] = {"group_id": None, "auto_offset_reset": "earliest"}
-    async with consumer_of(broker, topic, **options) as consumer:
-        return [await consumer.getone(timeout_ms=20_000) for _ in range(count)]
 
 
 async def copy(record: ConsumerRecord) -> ProducerRecord:

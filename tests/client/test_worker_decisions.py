@@ -32,8 +32,8 @@ from minikafka.client.work.pauses import PROBE_S, Backoff, Pauses
 # The name under which another process can import it.
 from minikafka.tests.client.worker_handlers import decide, decide_later
 
-from ..waiting import DEADLINE_S, until
-from .test_worker import consumer_of, read_all
+from ..support.waiting import DEADLINE_S, until
+from .workers import consumer_of, read_all
 
 
 @pytest.fixture

@@ -31,7 +31,7 @@ from minikafka.client.work.statistics import WorkStatistics
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing import Broker
 
-from ..waiting import until
+from ..support.waiting import until
 from .worker_handlers import Mute
 
 pytestmark = pytest.mark.broker_process

@@ -6,18 +6,16 @@ from unittest import mock
 
 import pytest
 
-from minikafka import ConfigChange, ConfigResource, Retry, Tasks, Worker, sync
+from minikafka import ConfigChange, ConfigResource, Tasks, Worker, sync
 from minikafka.client.group import driver
 from minikafka.client.work.partitions import source
 from minikafka.client.work.shares import backlog
 
-from .. import effort
-from ..waiting import DEADLINE_S, until
-from . import test_recreated_topics
-from .test_recreated_topics import Topic
-from .work.test_forwarder import working
-
-topic = test_recreated_topics.topic
+from ..support import effort
+from ..support.waiting import DEADLINE_S, until
+from .recreated_topic import Topic
+from .recreated_topic import topic as topic
+from .workers import wait_or_work, working
 
 
 def expel(topic: Topic) -> None:
@@ -124,11 +122,6 @@ async def test_a_worker_that_runs_again_gets_its_partitions_back(topic, kind):
         await topic.send([b"short"], 1)
         await worker.run(until=lambda statistics: statistics.done == 3)
     assert calls == [b"long", b"short", b"short"]
-
-
-async def wait_or_work(record) -> None:
-    if record.value == b"wait":
-        raise Retry(after_s=3600)
 
 
 def is_stall_logged(caplog) -> bool:

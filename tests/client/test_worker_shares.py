@@ -38,8 +38,8 @@ from minikafka.client.work.shares import group as share_group
 from minikafka.client.work.shares.group import ISOLATION, LIMIT, RENEWAL, RESET, TOPIC
 from minikafka.testing.broker import Broker
 
-from ..waiting import DEADLINE_MS, DEADLINE_S, until
-from .work.test_forwarder import working
+from ..support.waiting import DEADLINE_MS, DEADLINE_S, until
+from .workers import working
 
 
 class Jobs:

@@ -40,9 +40,9 @@ from minikafka.client.work.partitions import transactions
 from minikafka.testing import Broker
 from minikafka.transport.connector import Connector
 
-from .. import effort
-from ..certificates import authority_pem, server_context
-from ..waiting import until, with_deadline
+from ..support import effort
+from ..support.certificates import authority_pem, server_context
+from ..support.waiting import until, with_deadline
 
 LIMIT = {"max.message.bytes": "100000"}
 CONFIGS = LIMIT | {"min.insync.replicas": "1", "flush.messages": "1000"}

@@ -12,11 +12,9 @@ from minikafka import Tasks, Threads, Worker
 from minikafka.client import worker as module
 from minikafka.client.work.partitions import source
 
-from ..waiting import DEADLINE_S, until
-from . import test_recreated_topics
-from .test_worker_handovers import wait_or_work
-
-topic = test_recreated_topics.topic
+from ..support.waiting import DEADLINE_S, until
+from .recreated_topic import topic as topic
+from .workers import wait_or_work
 
 
 async def test_the_error_of_one_worker_stops_all_and_is_raised():

@@ -1,6 +1,6 @@
 """Fixtures that run a test once for each client that can do what the test asks for."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -8,21 +8,11 @@ from confluent_kafka import Producer
 
 from minikafka.testing.broker import Broker
 
-from ..clients.aiokafka_client import AiokafkaClient
-from ..clients.client import AdminClient, Client
-from ..clients.confluent_client import ConfluentClient
-from ..clients.kafka_python_client import KafkaPythonClient
-from ..clients.kcat_client import PROGRAM, KcatClient
-from ..clients.minikafka_client import MinikafkaClient
-from ..waiting import DEADLINE_S
-
-ADMIN_CLIENTS: Sequence[type[AdminClient]] = (
-    ConfluentClient,
-    KafkaPythonClient,
-    AiokafkaClient,
-    MinikafkaClient,
-)
-CLIENTS: Sequence[type[Client]] = (*ADMIN_CLIENTS, KcatClient)
+from ..support.adapters.client import AdminClient, Client
+from ..support.adapters.confluent_client import ConfluentClient
+from ..support.adapters.kcat_client import PROGRAM
+from ..support.waiting import DEADLINE_S
+from .libraries import ADMIN_CLIENTS, CLIENTS
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -27,8 +27,8 @@ import time
 from dataclasses import dataclass, replace
 from typing import Any
 
-from ..clients import LIBRARIES, library
-from ..clients.client import next_offsets
+from ..support.adapters import LIBRARIES, library
+from ..support.adapters.client import next_offsets
 
 HEARTBEAT_MS = 300
 POLL_MS = 100

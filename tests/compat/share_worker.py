@@ -15,8 +15,8 @@ import signal
 import sys
 import time
 
-from ..clients import library
-from ..clients.client import ShareConsumer
+from ..support.adapters import library
+from ..support.adapters.client import ShareConsumer
 from .group_worker import Stop, say
 
 KINDS = ("minikafka", "confluent")

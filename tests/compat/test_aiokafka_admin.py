@@ -12,8 +12,8 @@ import pytest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
-from ..clients.aiokafka_client import aiokafka_admin, errors
-from ..clients.asyncio_client import started
+from ..support.adapters.aiokafka_client import aiokafka_admin, errors
+from ..support.adapters.asyncio_client import started
 from .operations import check_accounted_for
 
 # It has no types.

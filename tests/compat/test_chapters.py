@@ -17,7 +17,7 @@ from minikafka.protocol.api import api_name
 from minikafka.sync import Consumer, Producer
 from minikafka.testing.broker import Broker
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 
 def frame(api_key: int, version: int) -> bytes:

@@ -21,8 +21,8 @@ from minikafka import TopicPartition
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
-from .. import effort
-from ..clients.minikafka_client import MinikafkaClient
+from ..support import effort
+from ..support.adapters.minikafka_client import MinikafkaClient
 from .churn import Churn, Flow
 from .group_worker import COOPERATIVE, EAGER, HEARTBEAT_MS, KINDS, NEW_KINDS
 from .ownership import Finding

@@ -17,12 +17,12 @@ import pytest
 from minikafka import KafkaError, NewTopic
 from minikafka.sync import AdminClient as OurAdminClient
 
-from ..agreement import Cluster
-from ..clients.client import Client
-from ..clients.confluent_client import ConfluentClient, confluent
-from ..clients.kafka_python_client import KafkaPythonClient, kafka
-from ..clients.minikafka_client import MinikafkaClient
-from ..waiting import DEADLINE_S, block_until, carry_out
+from ..support.adapters.client import Client
+from ..support.adapters.confluent_client import ConfluentClient, confluent
+from ..support.adapters.kafka_python_client import KafkaPythonClient, kafka
+from ..support.adapters.minikafka_client import MinikafkaClient
+from ..support.agreement import Cluster
+from ..support.waiting import DEADLINE_S, block_until, carry_out
 
 Onlooker: TypeAlias = partial[Client]
 TOPIC = "seen"

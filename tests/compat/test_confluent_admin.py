@@ -7,9 +7,9 @@ import pytest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
-from ..clients.client import Refused, record
-from ..clients.confluent_client import ConfluentClient, admin, confluent, finish
-from ..waiting import DEADLINE_S
+from ..support.adapters.client import Refused, record
+from ..support.adapters.confluent_client import ConfluentClient, admin, confluent, finish
+from ..support.waiting import DEADLINE_S
 from .operations import check_accounted_for
 
 LEFT_OUT = {

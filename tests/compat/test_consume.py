@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..clients.client import AdminClient, contents, record
+from ..support.adapters.client import AdminClient, contents, record
 
 TIME_MS = 1_700_000_000_000
 COUNT = 100

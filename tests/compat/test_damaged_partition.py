@@ -9,12 +9,12 @@ import pytest
 
 from minikafka.testing.broker import Broker
 
-from ..clients.aiokafka_client import AiokafkaClient
-from ..clients.client import record
-from ..clients.confluent_client import ConfluentClient
-from ..clients.minikafka_client import MinikafkaClient
-from ..waiting import DEADLINE_MS, DEADLINE_S
-from .conftest import ADMIN_CLIENTS, CLIENTS
+from ..support.adapters.aiokafka_client import AiokafkaClient
+from ..support.adapters.client import record
+from ..support.adapters.confluent_client import ConfluentClient
+from ..support.adapters.minikafka_client import MinikafkaClient
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
+from .libraries import ADMIN_CLIENTS, CLIENTS
 
 TOPIC = "half"
 

@@ -14,10 +14,10 @@ from minikafka import sync
 from minikafka.testing.broker import Broker
 from minikafka.testing.kafka import Kafka
 
-from ..agreement import Cluster
-from ..broker.group.test_transactions import EXPECTED
 from ..kafka.transactional_offsets import play
-from ..waiting import DEADLINE_MS, DEADLINE_S
+from ..support.agreement import Cluster
+from ..support.kafka_offsets import EXPECTED
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
 
 INPUTS = 28
 PER_TRANSACTION = 7

@@ -14,14 +14,14 @@ import pytest
 from minikafka import NewTopic
 from minikafka.protocol.records import Record
 
-from ..agreement import Cluster, create_topics
 from ..chaos.producers import PARTITIONS, PRODUCERS, Sent, faults_of
-from ..clients.aiokafka_client import AiokafkaClient
-from ..clients.client import Client
-from ..clients.confluent_client import ConfluentClient
-from ..clients.kafka_python_client import KafkaPythonClient
-from ..clients.minikafka_client import MinikafkaClient
-from ..waiting import block_until
+from ..support.adapters.aiokafka_client import AiokafkaClient
+from ..support.adapters.client import Client
+from ..support.adapters.confluent_client import ConfluentClient
+from ..support.adapters.kafka_python_client import KafkaPythonClient
+from ..support.adapters.minikafka_client import MinikafkaClient
+from ..support.agreement import Cluster, create_topics
+from ..support.waiting import block_until
 
 CLIENTS = (ConfluentClient, KafkaPythonClient, AiokafkaClient, MinikafkaClient)
 AT_ONCE = 200

@@ -5,9 +5,9 @@ from contextlib import AsyncExitStack
 from typing import Any
 
 from ..broker.in_process import batch_of, serving
-from ..clients.kafka_python_client import kafka
-from ..parts import parts_of
-from ..waiting import DEADLINE_MS
+from ..support.adapters.kafka_python_client import kafka
+from ..support.parts import parts_of
+from ..support.waiting import DEADLINE_MS
 
 PARTITIONS = 20
 ROUNDS = 10

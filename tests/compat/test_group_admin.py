@@ -10,10 +10,10 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
-from ..clients import client as clients
-from ..clients.client import Refused
-from ..clients.confluent_client import ConfluentClient, confluent, finish
-from ..waiting import DEADLINE_S
+from ..support.adapters import client as clients
+from ..support.adapters.client import Refused
+from ..support.adapters.confluent_client import ConfluentClient, confluent, finish
+from ..support.waiting import DEADLINE_S
 
 PARTITIONS = 3
 C_TEXT_END = "\0"

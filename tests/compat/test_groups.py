@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from ..clients.client import record
-from ..clients.kcat_client import PROGRAM
-from ..waiting import DEADLINE_S
+from ..support.adapters.client import record
+from ..support.adapters.kcat_client import PROGRAM
+from ..support.waiting import DEADLINE_S
 from .group_worker import COOPERATIVE, EAGER, KINDS
 from .team import PARTITIONS, produce, share_all, team
 

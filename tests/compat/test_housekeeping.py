@@ -10,10 +10,10 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 from minikafka.testing.broker import Broker
 
-from ..clients.client import Refused, contents, record
-from ..clients.confluent_client import ConfluentClient
-from ..waiting import block_until
-from .conftest import CLIENTS
+from ..support.adapters.client import Refused, contents, record
+from ..support.adapters.confluent_client import ConfluentClient
+from ..support.waiting import block_until
+from .libraries import CLIENTS
 
 COMPACTED = {
     "cleanup.policy": "compact",

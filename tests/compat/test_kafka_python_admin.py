@@ -9,8 +9,8 @@ from minikafka.broker.requests.routes import APIS, advertised_versions
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
-from ..clients.client import Refused, record
-from ..clients.kafka_python_client import KafkaPythonClient, kafka, refusals
+from ..support.adapters.client import Refused, record
+from ..support.adapters.kafka_python_client import KafkaPythonClient, kafka, refusals
 from .operations import check_accounted_for
 
 LEFT_OUT = {

@@ -18,10 +18,10 @@ from minikafka.protocol.errors import PreferredLeaderNotAvailable, RequestTimedO
 from minikafka.sync import AdminClient
 from minikafka.testing import Broker
 
-from ..agreement import Cluster
-from ..clients.kafka_python_client import kafka
-from ..clients.transactions import missing, transactions_of
-from ..waiting import block_until
+from ..support.adapters.kafka_python_client import kafka
+from ..support.adapters.transactions import missing, transactions_of
+from ..support.agreement import Cluster
+from ..support.waiting import block_until
 
 CLIENTS = ("aiokafka", "confluent", "kafka-python", "kafkajs", "Java")
 SLOW_LOAD = """

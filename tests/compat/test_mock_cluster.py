@@ -13,7 +13,7 @@ import pytest
 from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.client.errors import UnsupportedByCluster
 
-from ..waiting import DEADLINE_MS, DEADLINE_S
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
 
 confluent: Any = import_module("confluent_kafka")
 

@@ -17,7 +17,7 @@ from minikafka import Consumer, Producer
 from minikafka.client.consumer import AssignorName
 from minikafka.transport.connection import Connection
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 PARTITIONS = 4
 SESSION_MS = 3_000

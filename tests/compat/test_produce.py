@@ -8,9 +8,9 @@ from confluent_kafka import Producer
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate_batches, read_header
 
-from .. import effort
-from ..clients.client import NOW, Client, Refused, compressed, contents, record
-from ..waiting import DEADLINE_S
+from ..support import effort
+from ..support.adapters.client import NOW, Client, Refused, compressed, contents, record
+from ..support.waiting import DEADLINE_S
 
 LARGEST_BYTES = 900_000
 TIME_MS = 1_700_000_000_123

@@ -16,10 +16,10 @@ from minikafka.sync import AdminClient
 from minikafka.testing import Broker
 from minikafka.testing.faults import Redelivery, Stage
 
-from ..clients.installed import NODE_MODULES, node_command
-from ..clients.kcat_client import PROGRAM as KCAT
 from ..kafka import apache_kafka
-from ..waiting import DEADLINE_S
+from ..support.adapters.installed import NODE_MODULES, node_command
+from ..support.adapters.kcat_client import PROGRAM as KCAT
+from ..support.waiting import DEADLINE_S
 
 HERE = Path(__file__).parent
 VALUES = [f"order-{number}" for number in range(6)]

@@ -12,8 +12,8 @@ from minikafka import TopicPartition
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker
 
-from ..clients.kafka_python_client import kafka
-from ..waiting import DEADLINE_S
+from ..support.adapters.kafka_python_client import kafka
+from ..support.waiting import DEADLINE_S
 
 TOPIC = "orders"
 GROUP = "g"

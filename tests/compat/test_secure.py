@@ -16,12 +16,12 @@ from minikafka import sync
 from minikafka.client.admin import NewTopic
 
 from ..behaviour import programs
-from ..cli.node.test_secure import read_until, running
-from ..clients.aiokafka_client import aiokafka
-from ..clients.confluent_client import confluent
-from ..clients.kafka_python_client import kafka
 from ..kafka import apache_kafka
-from ..waiting import DEADLINE_MS, DEADLINE_S
+from ..support.adapters.aiokafka_client import aiokafka
+from ..support.adapters.confluent_client import confluent
+from ..support.adapters.kafka_python_client import kafka
+from ..support.commands import read_until, running
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
 
 HERE = Path(__file__).parent
 EARLIEST = {"auto_offset_reset": "earliest"}

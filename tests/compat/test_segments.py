@@ -26,10 +26,10 @@ from minikafka.protocol.records import (
 )
 from minikafka.testing.broker import Broker
 
-from ..clients.client import compressed, record
-from ..clients.confluent_client import ConfluentClient
-from ..clients.kcat_client import PROGRAM
-from .conftest import CLIENTS
+from ..support.adapters.client import compressed, record
+from ..support.adapters.confluent_client import ConfluentClient
+from ..support.adapters.kcat_client import PROGRAM
+from .libraries import CLIENTS
 
 TOPIC = "written-by-all"
 CONFIGS = {"segment.bytes": "32768", "index.interval.bytes": "1024"}

@@ -19,7 +19,7 @@ from minikafka import ConfigChange, ConfigResource, KafkaError, NewTopic, TopicP
 from minikafka.sync import AdminClient
 from minikafka.testing.cluster import Cluster
 
-from .. import effort
+from ..support import effort
 from .deliveries import Delivery, Rules, deliveries_of
 from .ownership import Event
 from .share_worker import KINDS

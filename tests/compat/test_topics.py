@@ -4,9 +4,9 @@ import pytest
 
 from minikafka.protocol.errors import ErrorCode
 
-from ..clients.client import Refused, record
-from ..clients.confluent_client import confluent
-from ..waiting import DEADLINE_S
+from ..support.adapters.client import Refused, record
+from ..support.adapters.confluent_client import confluent
+from ..support.waiting import DEADLINE_S
 
 
 def test_a_topic_is_created_by_writing_to_it(client, topic):

@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.testing import Broker
 
-from ..clients.transactions import CLIENTS, END, missing, transactions_of
+from ..support.adapters.transactions import CLIENTS, END, missing, transactions_of
 
 FENCED = re.compile("fenced|epoch", re.IGNORECASE)
 """Two errors tell a producer that another one has its transactional id."""

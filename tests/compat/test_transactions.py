@@ -15,7 +15,7 @@ from minikafka.sync import AdminClient, Consumer
 from minikafka.testing.broker import Broker
 
 from ..broker.transactions import EXPECTED, TOPIC, install
-from ..waiting import DEADLINE_MS, DEADLINE_S, time_limit
+from ..support.waiting import DEADLINE_MS, DEADLINE_S, time_limit
 
 LEVELS = ("read_uncommitted", "read_committed")
 

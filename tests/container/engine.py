@@ -20,7 +20,7 @@ from threading import Thread
 from typing import Any, Self
 from urllib.parse import parse_qs, urlsplit
 
-from ..waiting import block_until
+from ..support.waiting import block_until
 
 HOST = "127.0.0.1"
 FRAME = Struct(">BxxxI")

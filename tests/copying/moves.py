@@ -13,8 +13,8 @@ from minikafka.client.admin import ConfigChange
 from minikafka.client.delay.steps import delay_topic_of
 from minikafka.copying import transactions
 
-from ..cli.conftest import Command, Outcome
-from ..waiting import block_until, until
+from ..support.commands import Command, Outcome
+from ..support.waiting import block_until, until
 
 
 class Move(contextlib.ExitStack):

@@ -15,7 +15,7 @@ from minikafka.protocol.batch import iterate_batches, read_header
 from minikafka.protocol.compression import CompressionType
 from minikafka.testing import Broker
 
-from ..cli.conftest import minikafka  # noqa: F401
+from ..support.commands import minikafka  # noqa: F401
 from .moves import Move, delayed_records, inherited_retention, open_transaction
 
 

@@ -12,8 +12,8 @@ from posixpath import basename, split, splitext
 from random import Random
 from typing import NamedTuple
 
-from .. import effort
 from ..sim.damage import damages_of
+from ..support import effort
 
 METADATA = "__cluster_metadata-0"
 FILES = (

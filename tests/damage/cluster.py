@@ -12,9 +12,9 @@ from minikafka.broker.log.reserve import STEP_BYTES
 from minikafka.client.errors import KafkaError
 from minikafka.protocol.topic_partition import TopicPartition
 
-from ..parts import parts_of
 from ..sim.cluster import DATA_DIR, WAIT_S, SimulatedCluster, voters
 from ..sim.machine import EPOCH_MS, Machine
+from ..support.parts import parts_of
 from .content import OPTIONS, Clients
 
 VERIFY_INTERVAL_S = 10

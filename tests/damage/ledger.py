@@ -10,11 +10,11 @@ from random import Random
 
 from minikafka.protocol.batch import HEADER_BYTES, crc_matches, read_header
 
-from ..parts import parts_of
 from ..sim.cluster import DATA_DIR
 from ..sim.crash import Way, crash
 from ..sim.disk import SimulatedDisk
 from ..sim.machine import Machine
+from ..support.parts import parts_of
 from .cases import METADATA
 
 

@@ -27,11 +27,11 @@ from minikafka.client.producer import Producer
 from minikafka.protocol.batch import CRC_END, MAGIC, read_header
 from minikafka.protocol.records import iterate
 
-from ..parts import parts_of
 from ..sim.cluster import DATA_DIR
 from ..sim.crash import Way, crash
 from ..sim.files import SimulatedFiles
 from ..sim.machine import EPOCH_MS, Machine
+from ..support.parts import parts_of
 from .cases import METADATA
 from .cluster import Cluster
 from .ledger import Ledger, batches_from, segments_of

@@ -13,24 +13,19 @@ from minikafka.broker.repair.rewriting import Rewriting
 from minikafka.broker.replica import compactor, fetcher
 from minikafka.broker.replica.manager import ReplicaManager
 
-from .ledger import batches_from, segments_of, stored
-from .test_late_replicas import cut_files
-from .test_tears import check_goes_on_at, crash, damage, flipped, refuse_room, run
-
-EPOCH_BYTE = 15
-COMPACTED = {"cleanup_policy": "compact", "min_cleanable_dirty_ratio": "0.01"}
-
-
-async def send_unreplicated(nodes, value, keys, topic="orders", *, is_one_batch=False):
-    async with Producer(bootstrap_servers=nodes.bootstrap, acks=1, random=Random(1)) as producer:
-        send = producer.send if is_one_batch else producer.send_and_wait
-        for key in keys:
-            await send(topic, value, key=b"%d" % key, timestamp_ms=nodes.now_ms)
-
-
-def cut_off(nodes, node_id, *others):
-    for each in others:
-        nodes.loop.network.cut(nodes.machine(node_id).host, nodes.machine(each).host)
+from .ledger import segments_of, stored
+from .steps import (
+    COMPACTED,
+    check_goes_on_at,
+    crash,
+    cut_files,
+    cut_off,
+    damage,
+    flip_last_epoch,
+    refuse_room,
+    run,
+    send_unreplicated,
+)
 
 
 async def fail_over(nodes, keys):
@@ -41,12 +36,6 @@ async def fail_over(nodes, keys):
     await nodes.until(lambda: nodes.replica(2).is_leader)
     assert nodes.replica(2).log.log_end_offset == 10
     nodes.loop.network.heal_all()
-
-
-def flip_last_epoch(machine, path, mask, index=-1):
-    batches = list(batches_from(machine.disk.tree()[path]))
-    batches[index] = flipped(batches[index], EPOCH_BYTE, mask)
-    machine.disk.overwrite(path, b"".join(batches))
 
 
 @pytest.mark.parametrize("min_isr", ["1", "2"])

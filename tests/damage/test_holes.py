@@ -17,14 +17,14 @@ from minikafka.broker.raft.quorum_state import decode_manifest
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.records import Record, build_batch
 
-from ..broker.node.test_damage import FIRST_LOG, VALUE_BIT, is_repaired, read_keys
-from ..parts import parts_of
 from ..sim.cluster import DATA_DIR
 from ..sim.crash import Way, crash
 from ..sim.disk import SimulatedDisk
 from ..sim.files import SimulatedFiles
 from ..sim.three_nodes import ThreeNodes
+from ..support.parts import parts_of
 from .ledger import batches_from, segments_of, stored
+from .repairs import FIRST_LOG, VALUE_BIT, is_repaired, read_keys
 
 ORDERS = f"{DATA_DIR}/orders-0"
 

@@ -14,15 +14,11 @@ from minikafka.broker.log.manifest import MANIFEST
 from minikafka.broker.repair.copies import LEADER
 from minikafka.protocol.errors import ErrorCode
 
-from ..broker.node.test_damage import FIRST_LOG, read_keys
 from ..sim.cluster import DATA_DIR
 from ..sim.crash import Way
 from .ledger import batches_from, stored
-from .test_tears import ORDERS, check_goes_on_at, crash, run
-
-
-def cut_files(machine):
-    return [content for path, content in machine.disk.tree().items() if path.endswith(".cut")]
+from .repairs import FIRST_LOG, read_keys
+from .steps import ORDERS, check_goes_on_at, crash, cut_files, run
 
 
 async def restart_each(nodes, node_ids):

@@ -11,11 +11,10 @@ import pytest
 
 from minikafka import NewTopic, Producer
 
-from ..broker.node.test_damage import read_keys
 from ..sim.crash import Way
 from .ledger import batches_from, stored
-from .test_late_replicas import cut_files
-from .test_tears import check_goes_on_at, crash, damage, flipped, run
+from .repairs import read_keys
+from .steps import check_goes_on_at, crash, cut_files, damage, flipped, run
 
 MOVED = [
     {3: "zeros", 4: "zeros", 5: "offset", 6: "zeros"},

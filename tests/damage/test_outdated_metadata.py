@@ -7,12 +7,11 @@ import pytest
 
 from minikafka import ConfigChange, ConfigResource
 
-from ..parts import parts_of
 from ..sim.crash import Way
 from ..sim.three_nodes import ThreeNodes
+from ..support.parts import parts_of
 from .ledger import segments_of, stored
-from .test_epochs import COMPACTED, cut_off, flip_last_epoch, send_unreplicated
-from .test_tears import ORDERS, damage, run
+from .steps import COMPACTED, ORDERS, cut_off, damage, flip_last_epoch, run, send_unreplicated
 
 
 def roles(nodes):

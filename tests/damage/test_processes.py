@@ -9,15 +9,16 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import ElectionType, KafkaError, NewTopic, TopicPartition, sync
+from minikafka import NewTopic, TopicPartition, sync
 from minikafka.testing.broker import Broker
 from minikafka.testing.replica_files import differing_partitions
 
-from .. import effort
-from ..agreement import Cluster, create_topics
 from ..sim.damage import damaged
-from ..volumes import small_volume
-from ..waiting import DEADLINE_MS, block_until
+from ..support import effort
+from ..support.agreement import Cluster, create_topics
+from ..support.leaders import is_whole, make_leader, partitions_of
+from ..support.volumes import small_volume
+from ..support.waiting import DEADLINE_MS, block_until
 from .cases import Case, find_file, unknown_files
 from .content import OPTIONS, ROUNDS, Clients, Content, differences
 
@@ -56,37 +57,6 @@ def files_of(node: Broker) -> list[str]:
     return [
         str(each.relative_to(node.data_dir)) for each in node.data_dir.rglob("*") if each.is_file()
     ]
-
-
-def partitions_of(node: Broker) -> dict[TopicPartition, object]:
-    with sync.AdminClient(bootstrap_servers=node.bootstrap_servers) as admin:
-        topics = admin.describe_topics()
-    return {TopicPartition(t.name, each.index): each for t in topics for each in t.partitions}
-
-
-def is_whole(node: Broker) -> bool:
-    """Whether all nodes vote and all replicas are in sync."""
-    with suppress(KafkaError), sync.AdminClient(bootstrap_servers=node.bootstrap_servers) as admin:
-        in_sync = (len(each.in_sync_replicas) == 3 for each in partitions_of(node).values())
-        return all(in_sync) and not admin.describe_quorum().missing_votes
-    return False
-
-
-def make_leader(cluster: Cluster, node: Broker) -> None:
-    """Let a node lead all partitions."""
-    replicas = sorted(cluster.brokers, key=lambda each: each != node.node_id)
-
-    def elect() -> bool:
-        with (
-            suppress(KafkaError),
-            sync.AdminClient(bootstrap_servers=node.bootstrap_servers) as admin,
-        ):
-            admin.alter_partition_reassignments(dict.fromkeys(partitions_of(node), replicas))
-            admin.elect_leaders(ElectionType.PREFERRED)
-        leads = all(each.leader == node.node_id for each in partitions_of(node).values())
-        return leads and is_whole(node)
-
-    block_until(elect, lambda: cluster.log)
 
 
 def has_content(path: Path, content: bytes) -> bool:

@@ -11,71 +11,22 @@ from random import Random
 
 import pytest
 
-from minikafka import AdminClient, NewTopic, TopicPartition
-from minikafka.broker.log.files import DiskFull
+from minikafka import AdminClient, NewTopic
 from minikafka.broker.repair.rewriting import Rewriting
 
-from ..broker.node.test_damage import FIRST_LOG, read_keys
 from ..sim.cluster import DATA_DIR
 from ..sim.crash import Way
-from ..sim.three_nodes import ThreeNodes
 from .ledger import batches_from, segments_of, stored
+from .repairs import FIRST_LOG
+from .steps import ORDERS, check_goes_on_at, crash, damage, refuse_room, run
 
-ORDERS = TopicPartition("orders", 0)
-FAULTS = {
-    "bit": lambda batch: flipped(batch, 66),
-    "length": lambda batch: flipped(flipped(batch, 10), 66),
-    "zeros": lambda batch: bytes(len(batch)),
-    "short": lambda batch: batch[:30],
-    "gone": lambda batch: b"",
-    "offset": lambda batch: flipped(batch, 7, 0x01),
-    "epoch": lambda batch: flipped(batch, 15),
-}
 TEARS = ["length", "zeros", "short", "gone"]
 """The faults that look like an incomplete write at the end of a segment: at offsets 3 and 7."""
-
-
-def flipped(batch, position, mask=0x40):
-    return batch[:position] + bytes([batch[position] ^ mask]) + batch[position + 1 :]
-
-
-def damage(disk, faults):
-    """Damage the batches of a replica, given {offset: fault}. Only the end of a file can go."""
-    for path, content in segments_of(disk, "orders-0").items():
-        damaged, position = b"", 0
-        for batch in batches_from(content):
-            fault = faults.get(int.from_bytes(batch[:8]))
-            assert len(damaged) == position or fault == "gone", "no disk moves bytes within a file"
-            damaged += FAULTS[fault](batch) if fault else batch
-            position += len(batch)
-        disk.overwrite(path, damaged)
-
-
-def crash(nodes, *faults_of_nodes):
-    """Cut the power of the first nodes, and `damage` each of them."""
-    for machine, faults in zip(nodes.machines, faults_of_nodes, strict=False):
-        machine.lose_power(Way.EVERYTHING)
-        damage(machine.disk, faults)
-
-
-async def check_goes_on_at(nodes, offset, node_ids=(1, 2)):
-    sent = await nodes.producer.send_and_wait("orders", b"value", key=b"%d" % offset)
-    assert sent.offset == offset
-    assert await asyncio.wait_for(read_keys(nodes, offset + 1), 60) == list(range(offset + 1))
-    await nodes.until(lambda: len({stored(nodes.machine(each).disk) for each in node_ids}) == 1)
 
 
 async def elect_unclean(nodes):
     async with AdminClient(bootstrap_servers=nodes.bootstrap, random=Random(1)) as admin:
         await admin.elect_leaders(1, [ORDERS])
-
-
-def refuse_room(rewriting, size_bytes):
-    raise DiskFull("there is room for appends, but not for a second segment")
-
-
-def run(test, **options):
-    ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000, **options).run(test)
 
 
 @pytest.mark.parametrize("pause_s", [0, 30])

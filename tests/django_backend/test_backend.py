@@ -38,8 +38,8 @@ from minikafka.tasks.sending import Sender, close_senders
 from minikafka.tasks.worker import tries
 from minikafka.testing import Queues, TestKitWarning
 
-from ..postgres import running_postgres
-from ..waiting import block_until
+from ..support.postgres import running_postgres
+from ..support.waiting import block_until
 from . import project
 from .project import calls, note
 from .settings import BACKEND

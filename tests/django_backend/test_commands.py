@@ -7,8 +7,8 @@ import pytest
 
 from minikafka.testing import Broker
 
-from ..chaos.test_shop import Programs
-from ..waiting import DEADLINE_S
+from ..support.programs import Programs
+from ..support.waiting import DEADLINE_S
 from .settings import BACKEND
 
 pytestmark = pytest.mark.long

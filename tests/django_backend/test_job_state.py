@@ -19,7 +19,7 @@ from minikafka.client.work.runners import make_runner
 from minikafka.django_backend.framework import base, task_backends
 from minikafka.tasks import Job
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 body = mock.Mock()
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 
-from ..agreement import Cluster
+from ..support.agreement import Cluster
 from .copies import COPIES, NUMBERS, PARTITIONS, Trial
 
 

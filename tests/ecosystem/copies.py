@@ -6,9 +6,9 @@ from contextlib import closing
 
 from confluent_kafka import Consumer, KafkaError, TopicPartition
 
-from ..agreement import Cluster
 from ..chaos.cluster_trial import is_in_sync
-from ..waiting import block_until
+from ..support.agreement import Cluster
+from ..support.waiting import block_until
 from .java import Program
 
 NUMBERS, COPIES = "numbers", "copies"

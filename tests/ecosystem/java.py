@@ -10,7 +10,7 @@ from pathlib import Path
 
 from minikafka.testing.ports import HOST
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 
 JARS = Path.home() / ".cache/minikafka/ecosystem"
 """It has a directory for each program; the Makefile has the same path."""

@@ -17,9 +17,9 @@ import pytest
 
 from minikafka.testing.ports import HOST, ReservedPorts
 
-from ..agreement import Cluster
-from ..postgres import NAME, Postgres, running_postgres
-from ..waiting import DEADLINE_S
+from ..support.agreement import Cluster
+from ..support.postgres import NAME, Postgres, running_postgres
+from ..support.waiting import DEADLINE_S
 from .copies import COPIES, Trial
 from .java import Java
 

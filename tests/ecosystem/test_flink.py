@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from ..agreement import Cluster
+from ..support.agreement import Cluster
 from .copies import Reader, Trial
 from .java import Java, Program
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from minikafka.testing.ports import HOST
 
-from ..agreement import Cluster
+from ..support.agreement import Cluster
 from .copies import Trial
 from .java import Java
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from minikafka import ConfigResource
 from minikafka.sync import AdminClient
 
-from ..agreement import Cluster
+from ..support.agreement import Cluster
 from .copies import Trial
 from .java import Java
 

@@ -19,7 +19,7 @@ from minikafka.protocol.control_frame import (
 )
 from minikafka.protocol.primitives import ProtocolError
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .choices import Choices
 from .conversation import TOPIC, Host, host
 

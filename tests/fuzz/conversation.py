@@ -28,7 +28,7 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.header import RequestStart, encode_request
 from minikafka.protocol.records import Record, build_batch
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .choices import Choices
 from .grammar import Whim, Writer
 from .memory_files import MemoryFiles

@@ -16,7 +16,7 @@ from minikafka.registry.server import RegistryServer
 from minikafka.registry.settings import Settings
 from minikafka.transport import http_server
 
-from ..registry.conftest import MemoryStore, numbered
+from ..support.registries import MemoryStore, numbered
 from . import documents
 from .choices import Choices
 

@@ -15,7 +15,7 @@ from minikafka.broker.security.users import Users
 from minikafka.broker.security.x509 import read_certificate
 from minikafka.protocol.sasl import Refused, read_jaas
 
-from ..broker.security.test_principals import SUBJECTS, certificate_of
+from ..support.subjects import SUBJECTS, certificate_of
 
 _JAAS = "a.PlainLoginModule required user_bob=\"secret\" x='\\'' y=z;"
 _SEPARATOR = b"\n"

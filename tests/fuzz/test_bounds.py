@@ -24,7 +24,7 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.codec import decode, decoder_of, encode, source
 from minikafka.protocol.primitives import MAX_COST, MAX_PLAIN_BYTES
 
-from .. import effort
+from ..support import effort
 from .grammar import Greedy, Writer
 from .messages import Case, cases
 

@@ -5,7 +5,7 @@ import pytest
 
 from minikafka.broker.network.control_port import KNOWN
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .control import SOUND, ask
 from .conversation import host
 

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from .. import effort
+from ..support import effort
 from . import corpus, runner
 from .seeds import seeds
 from .targets import TARGETS

@@ -6,7 +6,7 @@ import pytest
 
 from minikafka.testing.broker import Broker
 
-from ..waiting import DEADLINE_S, until
+from ..support.waiting import DEADLINE_S, until
 from .workload import PARTITIONS, RECORDS_AT_ONCE, SENDERS, TOPIC, Workload
 
 ROUNDS = 40

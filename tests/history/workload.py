@@ -19,7 +19,7 @@ from minikafka.history.event import Event, format_event, parse_events
 from minikafka.history.evidence import Promises
 from minikafka.history.recorder import HistoryLog
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 from .recorded import RecordedConsumer, RecordedProducer
 
 TOPIC, GROUP = "recorded", "readers"

@@ -23,7 +23,7 @@ from minikafka.protocol.api.list_offsets import (
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 
 from ..broker.in_process import batch_of, decode_answer, fetch_request, frame_of, produce_request
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 from .peer import Closed, Peer, Tally
 
 MAX_STEPS = 8

@@ -15,7 +15,7 @@ from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 from minikafka.transport.connector import Connector
 
-from ..waiting import DEADLINE_MS, DEADLINE_S
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
 
 SECRET = b"a secret of sixteen bytes and more"
 ATTACK_S = 600

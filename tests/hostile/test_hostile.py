@@ -27,9 +27,9 @@ from minikafka.protocol.compression import CompressionType
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
-from .. import effort
 from ..broker.in_process import batch_of, produce_request
-from ..waiting import DEADLINE_S
+from ..support import effort
+from ..support.waiting import DEADLINE_S
 from . import frames
 from .attacker import COMPACTED_TOPIC, DATA_TOPIC, GOOD_TOPIC, OPEN_TOPIC
 from .attacks import ATTACKS

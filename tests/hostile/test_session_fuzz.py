@@ -8,7 +8,7 @@ import os
 from collections import Counter
 
 from ..broker.in_process import ServedNode, batch_of, serving
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .session_fuzz import BEFORE, LAST, run_session
 
 SESSIONS = int(float(os.environ.get("MINIKAFKA_HOSTILE_SECONDS", "3")) * 30)

@@ -12,7 +12,7 @@ from minikafka.transport import http_server
 from minikafka.transport.http_server import Response
 
 from ..broker.metrics.pages import exchange, get
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 Address = tuple[str, int]
 

@@ -24,7 +24,7 @@ from kio.static.primitive import i8, i16, i32
 
 from minikafka.testing.ports import HOST, ReservedPorts
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 from .json_program import JsonProgram
 from .secure_listeners import SecureListeners
 

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Sequence
 from typing import Any
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 
 class ProgramError(Exception):

@@ -17,7 +17,7 @@ from confluent_kafka.admin import (
 
 from minikafka.testing.ports import HOST, ReservedPorts
 
-from ..certificates import authority_pem, identity
+from ..support.certificates import authority_pem, identity
 
 USER, STRANGER = "billing", "stranger"
 PASSWORDS = {

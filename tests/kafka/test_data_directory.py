@@ -8,8 +8,8 @@ import pytest
 from minikafka import NewTopic
 from minikafka.sync import Producer
 
-from ..agreement import create_topics
-from ..cli.conftest import run_process
+from ..support.agreement import create_topics
+from ..support.commands import run_process
 from .apache_kafka import ApacheKafka
 
 

@@ -6,8 +6,8 @@ import uuid
 from minikafka import Consumer, ConsumerRecord, NewTopic, Producer, Worker
 from minikafka.client.delay.steps import STEP_COUNT, delay_topic_of
 
-from ..agreement import create_topics
-from ..waiting import DEADLINE_S
+from ..support.agreement import create_topics
+from ..support.waiting import DEADLINE_S
 
 
 async def test_due_jobs_arrive_and_leave_the_delay_topic(apache_kafka):

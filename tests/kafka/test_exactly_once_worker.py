@@ -23,8 +23,8 @@ from minikafka.client.work.statistics import WorkStatistics
 # The name under which another process can import it.
 from minikafka.tests.client.worker_handlers import double
 
-from ..agreement import create_topics
-from ..waiting import DEADLINE_S
+from ..support.agreement import create_topics
+from ..support.waiting import DEADLINE_S
 
 COUNT = 400
 PARTITIONS = 4

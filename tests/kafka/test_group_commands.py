@@ -10,7 +10,7 @@ from ..cli.admin.test_group_types import TestGroupTypes as TestGroupTypes
 from ..cli.admin.test_group_types import admin as admin
 from ..cli.admin.test_group_types import group as group
 from ..cli.admin.test_group_types import name as name
-from ..cli.conftest import minikafka as minikafka
+from ..support.commands import minikafka as minikafka
 from .apache_kafka import ApacheKafka
 
 pytestmark = pytest.mark.long

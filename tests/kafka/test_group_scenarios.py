@@ -14,10 +14,10 @@ import pytest
 
 from minikafka.sync import AdminClient
 
-from .. import effort
 from ..compat.scenarios import consumer_groups, share_groups
 from ..compat.scenarios.members import CONFLUENT, OURS, Client, Jvm
 from ..compat.scenarios.scene import Scene, our_cluster
+from ..support import effort
 from .apache_kafka import missing
 
 SCENARIOS: dict[str, Callable[[Scene], None]] = {

@@ -7,10 +7,10 @@ import pytest
 
 from minikafka.sync import AdminClient
 
-from .. import effort
 from ..compat.scenarios.members import OURS
 from ..compat.scenarios.scene import Scene, our_cluster, poll_until
-from ..waiting import DEADLINE_MS, block_until
+from ..support import effort
+from ..support.waiting import DEADLINE_MS, block_until
 from .apache_kafka import KafkaTools
 from .json_program import ProgramError
 

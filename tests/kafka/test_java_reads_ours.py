@@ -12,12 +12,12 @@ from minikafka.protocol.records import Record
 from minikafka.testing.broker import Broker
 
 from ..broker.log.linked import linked_batch
-from ..broker.replica.test_store import close, store_of
-from ..broker.replica.test_transactions import BATCHES, fetched, follower
 from ..broker.transactions import FOLDER
-from ..clients.client import compressed, record
-from ..clients.minikafka_client import MinikafkaClient
-from ..waiting import block_until
+from ..support.adapters.client import compressed, record
+from ..support.adapters.minikafka_client import MinikafkaClient
+from ..support.stores import close, store_of
+from ..support.transaction_follower import BATCHES, fetched, follower
+from ..support.waiting import block_until
 from .apache_kafka import ApacheKafka, JavaRecord, KafkaTools
 from .json_program import ProgramError
 

@@ -4,10 +4,10 @@ import pytest
 
 from minikafka.testing.external import ExternalKafka
 
-from ..outbox.conftest import app as app
-from ..outbox.conftest import servers as servers
-from ..outbox.test_event_order import check_the_order
-from ..outbox.test_events import check_refused_events, on_sqlite
+from ..tasks.outbox.fixtures import app as app
+from ..tasks.outbox.fixtures import servers as servers
+from ..tasks.outbox.test_event_order import check_the_order
+from ..tasks.outbox.test_events import check_refused_events, on_sqlite
 
 pytestmark = [pytest.mark.long, on_sqlite]
 

@@ -12,7 +12,7 @@ from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest
 from ..broker import permission_table as table
 from ..broker.handlers.with_acls import set_acls, with_acls
 from ..broker.in_process import RawClient, ServedNode
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 from .secure_listeners import PASSWORDS, STRANGER
 
 STRICTER = {

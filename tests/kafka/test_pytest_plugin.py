@@ -6,7 +6,8 @@ import pytest
 
 from minikafka.testing.pytest_plugin import EXTERNAL
 
-from ..testing.test_pytest_plugin import RECORDS, run_pytest
+from ..support.user_tests import run_pytest
+from ..testing.test_pytest_plugin import RECORDS
 from .apache_kafka import ApacheKafka
 
 

@@ -13,7 +13,7 @@ from ..cli.admin.test_queue_copy import (  # noqa: F401
     test_a_killed_copy_is_repeated_and_workers_then_do_what_they_would_at_the_source,
     test_a_second_copy_that_stops_at_any_step_keeps_the_jobs_of_the_first,
 )
-from ..cli.conftest import minikafka  # noqa: F401
+from ..support.commands import minikafka  # noqa: F401
 
 pytestmark = pytest.mark.long
 

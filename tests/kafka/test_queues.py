@@ -2,8 +2,9 @@
 
 import pytest
 
+from ..support.queue_admin import admin  # noqa: F401
+from ..support.queues import name  # noqa: F401
 from ..tasks.admin.test_admin import (  # noqa: F401
-    admin,
     shop,
     test_a_purge_names_the_other_groups_of_the_topic,
     test_a_purged_reminder_does_not_run_although_a_worker_holds_it,
@@ -26,8 +27,7 @@ from ..tasks.admin.test_retry_now import (  # noqa: F401
     test_a_retry_behind_many_planned_jobs_is_counted,
     test_retries_run_now_and_once_while_other_jobs_keep_their_times,
 )
-from ..tasks.conftest import name  # noqa: F401
-from ..tasks.test_scheduler import (  # noqa: F401
+from ..tasks.worker.test_scheduler import (  # noqa: F401
     hourly,
     test_a_purge_neither_ends_nor_repeats_a_schedule,
     test_a_sender_that_freezes_at_its_commit_doubles_no_tick,

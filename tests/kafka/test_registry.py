@@ -6,7 +6,8 @@ from minikafka.testing import Registry
 from minikafka.testing.external import ExternalKafka
 
 from ..registry.serializers import CASES, context, serialize
-from ..registry.test_store import check_ids, register_many, registry_of
+from ..registry.test_store import check_ids, register_many
+from ..support.registries import registry_of
 
 
 async def test_two_registries_agree_on_ids_and_serializers_work(apache_kafka):

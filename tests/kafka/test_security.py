@@ -22,11 +22,11 @@ from minikafka.transport.login import Login
 from minikafka.ui.listener import Listener
 from minikafka.ui.process import UiProcess
 
-from ..certificates import identity
 from ..cli import conftest as commands
-from ..transport.test_connector import FOR_EVER_MS, error_of
-from ..tutorials.test_topic_shop import SHOP
-from ..waiting import DEADLINE_S, block_until, with_deadline
+from ..support.applications import TOPIC_SHOP
+from ..support.certificates import identity
+from ..support.waiting import DEADLINE_S, block_until, with_deadline
+from ..transport.requests import FOR_EVER_MS, error_of
 from .secure_listeners import PASSWORDS, STRANGER, USER, SecureListeners, add_scram_users, token
 
 minikafka = commands.minikafka
@@ -224,7 +224,7 @@ def test_the_shop_of_the_guide_needs_only_other_settings(secure, minikafka, tmp_
     file = secure.properties(tmp_path / "client.properties")
     options = secure.options("SCRAM-SHA-512", sasl_oauth_token_provider=None)
     setting = 'bootstrap_servers=os.environ["MINIKAFKA_BOOTSTRAP"]'
-    source = (SHOP / "shop.py").read_text().replace(setting, f"**{options!a}")
+    source = (TOPIC_SHOP / "shop.py").read_text().replace(setting, f"**{options!a}")
     (tmp_path / "shop.py").write_text(source)
     topic = ("orders", "--client-config", file)
     minikafka("topic", "delete", *topic)  # Another test has the same topic.

@@ -8,11 +8,11 @@ from minikafka import Tasks
 from minikafka.tasks import Queue, QueueWorker
 from minikafka.tasks.sending import close_senders
 
-from ..tasks.conftest import name  # noqa: F401
-from ..tasks.test_delivery import (  # noqa: F401
+from ..support.queues import name  # noqa: F401
+from ..support.waiting import DEADLINE_S, until
+from ..tasks.worker.test_delivery import (  # noqa: F401
     test_no_job_waits_for_a_busy_stopping_or_killed_worker,
 )
-from ..waiting import DEADLINE_S, until
 
 
 @pytest.fixture

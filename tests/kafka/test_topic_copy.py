@@ -2,8 +2,8 @@
 
 import pytest
 
-from ..cli.conftest import minikafka  # noqa: F401
 from ..copying.moves import Move, delayed_records, inherited_retention, open_transaction
+from ..support.commands import minikafka  # noqa: F401
 
 pytestmark = pytest.mark.long
 

@@ -6,7 +6,7 @@ import pytest
 
 from minikafka.testing.pytest_plugin import EXTERNAL
 
-from ..tutorials.test_topic_shop import run_its_tests
+from ..tutorials.demos.test_topic_shop import run_its_tests
 from .apache_kafka import ApacheKafka
 
 

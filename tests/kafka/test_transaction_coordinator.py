@@ -16,10 +16,10 @@ from minikafka.protocol.api.find_coordinator import TRANSACTION, FindCoordinator
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 
-from ..agreement import create_topics
 from ..broker.in_process import RawClient, ServedNode, serving
 from ..broker.transaction.raw_producer import RawProducer
-from ..waiting import DEADLINE_S
+from ..support.agreement import create_topics
+from ..support.waiting import DEADLINE_S
 from .apache_kafka import ApacheKafka
 
 NONE = ErrorCode.NONE

@@ -14,8 +14,8 @@ import pytest
 from minikafka import Consumer, KafkaError, NewTopic, Producer, ProducerFenced, sync
 from minikafka.protocol.errors import ErrorCode
 
-from ..agreement import create_topics
-from ..waiting import DEADLINE_MS, DEADLINE_S
+from ..support.agreement import create_topics
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
 from .apache_kafka import ApacheKafka
 
 POLL_MS = 100

@@ -11,11 +11,11 @@ import pytest
 from minikafka import NewTopic
 from minikafka.protocol.api.find_coordinator import TRANSACTION, FindCoordinatorRequest
 
-from ..agreement import create_topics
 from ..broker.in_process import RawClient
 from ..broker.transaction.raw_producer import RawProducer
 from ..broker.transaction.script import PARTITIONS, SCRIPTS, TOPIC, Player
-from ..golden import Scene, scenes
+from ..support.agreement import create_topics
+from ..support.golden import Scene, scenes
 from .apache_kafka import ApacheKafka
 
 

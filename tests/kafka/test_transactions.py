@@ -20,10 +20,10 @@ from minikafka.cli.admin.transaction import describe
 from minikafka.cli.command import Bootstrap
 from minikafka.cli.terminal import completion
 
-from ..agreement import create_topics
 from ..broker.in_process import RawClient, batch_of, produce_request
-from ..cli.conftest import Command, Outcome, read_output
-from ..waiting import DEADLINE_S, until_complete
+from ..support.agreement import create_topics
+from ..support.commands import Command, Outcome, read_output
+from ..support.waiting import DEADLINE_S, until_complete
 from .apache_kafka import ApacheKafka
 
 TOPIC = "transactions"

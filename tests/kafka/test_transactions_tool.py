@@ -8,7 +8,7 @@ from confluent_kafka import Producer
 from minikafka.sync import AdminClient
 from minikafka.testing import Broker
 
-from ..waiting import DEADLINE_S, until_complete
+from ..support.waiting import DEADLINE_S, until_complete
 from .apache_kafka import KafkaTools
 
 TOPIC = "tool"

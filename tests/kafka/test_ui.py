@@ -9,10 +9,10 @@ from confluent_kafka import Consumer as ConfluentConsumer
 
 from minikafka import Consumer, NewTopic, sync
 
-from ..agreement import create_topics
-from ..client.work.dead_letters.test_topic import new_shop
-from ..ui.conftest import open_page
-from ..waiting import DEADLINE_S
+from ..support.agreement import create_topics
+from ..support.dead_letters import new_shop
+from ..support.waiting import DEADLINE_S
+from ..ui.pages import open_page
 from .apache_kafka import ApacheKafka
 
 TOPIC = "ui-orders"

@@ -5,7 +5,7 @@ import uuid
 
 from minikafka import AdminClient, ConfigResource, Consumer, Producer, Reject, Worker
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 
 def reject(record):

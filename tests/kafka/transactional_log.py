@@ -30,7 +30,7 @@ from confluent_kafka import (
 )
 from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 from .apache_kafka import ApacheKafka
 
 FOLDER = Path(__file__).with_name("transactions")

@@ -30,7 +30,7 @@ from minikafka.protocol.api.offset_fetch import (
 )
 
 from ..broker.in_process import RawClient
-from ..waiting import DEADLINE_S, until_complete
+from ..support.waiting import DEADLINE_S, until_complete
 from .apache_kafka import ApacheKafka
 
 FOLDER = Path(__file__).with_name("transactional_offsets")

@@ -67,9 +67,9 @@ ENDINGS = "tests/queue_sim/test_endings.py"
 LATE_SEED = (
     "tests/queue_sim/test_seeds.py::test_the_first_seed_with_late_workers_finds_no_violation"
 )
-RELAY = "tests/outbox/test_relay.py"
+RELAY = "tests/tasks/outbox/test_relay.py"
 EVENT_ORDER = (
-    "tests/outbox/test_event_order.py"
+    "tests/tasks/outbox/test_event_order.py"
     "::test_events_keep_both_promises_through_kills_and_freezes[session-sqlite]"
 )
 SASL = "tests/broker/security/test_authentication.py"
@@ -1791,7 +1791,7 @@ MUTATIONS = (
         "tasks/outbox/database.py",
         "self._with_backend(columns)\n        tests",
         "columns\n        tests",
-        "tests/outbox/test_relay.py"
+        "tests/tasks/outbox/test_relay.py"
         "::test_the_jobs_and_events_of_another_backend_stay_for_its_cluster",
     ),
     _mutation(
@@ -1799,7 +1799,7 @@ MUTATIONS = (
         "tasks/worker/scheduler.py",
         "await self._disconnect()  # The next",
         "self._since_ms = now_ms; await self._disconnect()  # The next",
-        "tests/tasks/test_scheduler.py::test_the_first_tick_of_a_schedule_outlasts_a_failed_send",
+        "tests/tasks/worker/test_scheduler.py::test_the_first_tick_of_a_schedule_outlasts_a_failed_send",
     ),
     _mutation(
         "schedules: the states of other workers are dropped",
@@ -1874,7 +1874,7 @@ MUTATIONS = (
         "tasks/outbox/event_relay.py",
         "self._undeleted.clear()",
         "pass",
-        "tests/outbox/test_events.py"
+        "tests/tasks/outbox/test_events.py"
         "::test_a_relay_sends_an_undeleted_event_again_after_another_relay_has_had_the_lease",
     ),
     _mutation(
@@ -1935,14 +1935,14 @@ MUTATIONS = (
         "client/work/dispatcher.py",
         "task.cancelled() or not task.result()",
         "task.cancelled()",
-        "tests/tasks/test_working.py::test_a_retry_that_cannot_be_written_waits_in_memory",
+        "tests/tasks/worker/test_working.py::test_a_retry_that_cannot_be_written_waits_in_memory",
     ),
     _mutation(
         "schedules: a worker that takes over does not read the last tick",
         "tasks/worker/scheduler.py",
         "stored = await self._read(barrier.offset)",
         "stored = {}",
-        "tests/tasks/test_scheduler.py::test_a_sender_that_freezes_at_its_commit_doubles_no_tick",
+        "tests/tasks/worker/test_scheduler.py::test_a_sender_that_freezes_at_its_commit_doubles_no_tick",
     ),
     _mutation(
         "schedules: old and new workers both send a tick",

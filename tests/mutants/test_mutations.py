@@ -4,7 +4,7 @@ import ast
 
 import pytest
 
-from .. import effort
+from ..support import effort
 from .__main__ import COPIED, ROOT
 from .mutations import MUTATIONS, Mutation
 

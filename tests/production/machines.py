@@ -23,9 +23,9 @@ import pytest
 from minikafka import read_client_config
 from minikafka.testing.ports import ReservedPorts
 
-from .. import postgres
-from ..postgres import Postgres
-from ..waiting import DEADLINE_S, block_until
+from ..support import postgres
+from ..support.postgres import Postgres
+from ..support.waiting import DEADLINE_S, block_until
 from . import programs
 
 ROOT = Path(__file__).parents[2]

@@ -8,7 +8,7 @@ import pytest
 from minikafka import TopicPartition
 from minikafka.sync import AdminClient, Consumer, Producer
 
-from ..waiting import DEADLINE_MS, block_until
+from ..support.waiting import DEADLINE_MS, block_until
 from .machines import ADMIN, BLOCK, Machines, new_machines, section
 
 STEPS = section("Grow from one node to three")

@@ -15,7 +15,7 @@ import pytest
 
 from minikafka.sync import Producer
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 from .machines import ADMIN, ROOT, Machines, need, new_machines
 
 DASHBOARD = json.loads((ROOT / "docs/grafana-dashboard.json").read_text())

@@ -9,7 +9,7 @@ import pytest
 
 from minikafka.broker.metrics.families import CERTIFICATE_EXPIRY
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 from .machines import (
     BLOCK,
     OPERATIONS,

@@ -12,7 +12,7 @@ import pytest
 from minikafka.cli.work.queue import OUTBOX_NOTE
 from minikafka.testing import Cluster
 
-from ..effort import variants
+from ..support.effort import variants
 from .week import Week
 
 OPTIONS = (

@@ -11,7 +11,7 @@ from minikafka import UnknownAuthority, WrongCredentials, read_client_config
 from minikafka.broker.metrics.families import CERTIFICATE_EXPIRY
 from minikafka.sync import AdminClient
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 from .machines import (
     ADMIN,
     OPERATIONS,

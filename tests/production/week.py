@@ -17,7 +17,7 @@ from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.testing import Cluster
 from minikafka.transport.connector import PLAINTEXT
 
-from ..waiting import DEADLINE_MS, DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_MS, DEADLINE_S, block_until
 
 APPLICATION = """
 import os

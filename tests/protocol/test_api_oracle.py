@@ -31,7 +31,7 @@ from minikafka.protocol.codec import decode, encode, source
 from minikafka.protocol.primitives import BYTES, RECORDS, STRING, ZERO_UUID, ProtocolError
 from minikafka.protocol.schema import Array, schema_of
 
-from .. import effort
+from ..support import effort
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 LAST_MS = 2**41  # in the year 2039; kio uses floats, which are not exact for later times

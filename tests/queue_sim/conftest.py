@@ -1,3 +1,3 @@
 """Turns off logging, as for all simulations."""
 
-from ..sim.conftest import quiet as quiet
+from ..sim.quiet import quiet as quiet

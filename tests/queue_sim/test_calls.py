@@ -10,7 +10,7 @@ from . import episodes
 from .history import FIRST_SUSPECT_DELIVERY, Kind
 from .programs import SenderProgram, WorkerProgram
 from .stage import Setup
-from .test_store_first import new_holder, warm_worker
+from .stories import new_holder, warm_worker
 from .waits import WaitCheck
 from .world import QueueWorld
 

@@ -17,7 +17,7 @@ from .faults import delete, lose_writes
 from .history import Kind
 from .programs import SenderProgram, WorkerProgram
 from .stage import Setup
-from .test_store_first import warm_worker
+from .stories import warm_worker
 from .world import QueueWorld
 
 ROUND_S = LOOK_EVERY_S + MARK_WITHIN_S + 1

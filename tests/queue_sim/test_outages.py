@@ -9,8 +9,8 @@ import pytest
 
 from minikafka import AdminClient, Consumer, NewTopic, Producer
 
-from ..effort import variants
 from ..sim.process import PROCESS
+from ..support.effort import variants
 from .programs import Program, SenderProgram, WorkerProgram
 from .stage import LOCK_S, Setup
 from .world import QueueWorld

@@ -5,10 +5,10 @@ from copy import deepcopy
 
 import pytest
 
-from ..effort import variants
+from ..support.effort import variants
 from .programs import SenderProgram
 from .stage import Setup
-from .test_store_first import warm_worker
+from .stories import warm_worker
 from .world import QueueWorld
 
 

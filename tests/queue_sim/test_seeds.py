@@ -7,8 +7,9 @@ from itertools import count
 
 import pytest
 
-from .. import effort
-from ..sim.test_world import ROOT, SEARCH_TIMEOUT_S
+from ..support import effort
+from ..support.checkout import ROOT
+from ..support.waiting import SEARCH_TIMEOUT_S
 from .seeds import theme_of
 from .starts import block_event_loops, instruct_frozen_workers
 

@@ -16,7 +16,7 @@ from .operators import OBEY_S, Operator
 from .programs import SenderProgram, WorkerProgram
 from .stage import LOCK_S, Setup
 from .starts import MAX_TURNS, cancel_behind_new_child
-from .test_store_first import play, warm_worker
+from .stories import play, warm_worker
 from .world import QueueWorld
 
 

@@ -5,7 +5,6 @@ job. Each has a mutant in tests/mutants.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from random import Random
 
 import pytest
@@ -23,38 +22,11 @@ from .faults import (
     pause_at,
     replace_topic_at,
 )
-from .history import AFTER_THE_RUN_S, FIRST_SUSPECT_DELIVERY, JobHistory, Kind
-from .programs import SenderProgram, WorkerProgram
+from .history import AFTER_THE_RUN_S, FIRST_SUSPECT_DELIVERY, Kind
+from .programs import SenderProgram
 from .stage import Setup
+from .stories import PATIENCE_S, both_groups, new_holder, play, warm_worker
 from .world import QueueWorld
-
-PATIENCE_S = 15
-
-both_groups = pytest.mark.parametrize("share", [True, False], ids=["share", "consumer"])
-
-
-def play(
-    story: Callable[[QueueWorld], Awaitable[None]], share: bool = True, delete_every_s: float = 1
-) -> None:
-    setup = Setup(share=share, partitions=1, delete_every_s=delete_every_s, patience_s=PATIENCE_S)
-    world = QueueWorld(setup)
-    violations = world.play(story)
-    assert not violations, "\n".join(violations)
-
-
-async def warm_worker(world: QueueWorld) -> WorkerProgram:
-    """Return a worker that has finished a job."""
-    worker = WorkerProgram(world)
-    await SenderProgram(world).send(world.job())
-    await world.finish_jobs()
-    return worker
-
-
-async def new_holder(world: QueueWorld, job: JobHistory) -> WorkerProgram:
-    """Return a new worker when it runs this job."""
-    worker = WorkerProgram(world)
-    await world.until(lambda: job in worker.running)
-    return worker
 
 
 @pytest.mark.parametrize("delay_s", [0, 1])

@@ -5,7 +5,14 @@ from base64 import b64decode
 from functools import cache
 from typing import Any, NamedTuple
 
-from confluent_kafka.schema_registry import Schema, SchemaReference, avro, json_schema, protobuf
+from confluent_kafka.schema_registry import (
+    Schema,
+    SchemaReference,
+    avro,
+    header_schema_id_serializer,
+    json_schema,
+    protobuf,
+)
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import json_format, timestamp_pb2
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
@@ -14,9 +21,10 @@ from google.protobuf.message_factory import GetMessageClass
 
 from minikafka.registry.formats.parsing import parse
 
-from .conftest import record
+from ..support.registries import record
 
 ORDER = {"item": "사과", "total": {"cents": 250}}
+IN_HEADER = {"schema.id.serializer": header_schema_id_serializer}
 
 
 class Case(NamedTuple):

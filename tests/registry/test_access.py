@@ -13,7 +13,7 @@ from minikafka.registry.settings import Listener, Settings
 from minikafka.testing import Broker, Registry
 from minikafka.testing.registry import settings_for
 
-from .conftest import Api, call
+from ..support.registries import Api, call
 
 PASSWORD = "open: sesame, 참깨"
 NEW = {"schema": '"string"'}

@@ -13,10 +13,10 @@ import pytest
 from minikafka.registry.formats import parsing
 from minikafka.testing import Broker, Registry
 
-from .. import effort
-from ..cli.conftest import run_process
-from ..waiting import DEADLINE_S, block_until
-from .conftest import call, numbered
+from ..support import effort
+from ..support.commands import run_process
+from ..support.registries import call, numbered
+from ..support.waiting import DEADLINE_S, block_until
 
 FREE = "127.0.0.1:0"
 

@@ -1,31 +1,14 @@
 """`minikafka produce` writes JSON with a schema, and real deserializers read it."""
 
-import json
 from pathlib import Path
 
 import pytest
 from confluent_kafka.schema_registry import SchemaRegistryClient
 
-from .conftest import call, record
-from .serializers import CASES, ORDER, context, serialize
-from .test_avro import field
-from .test_serializers import IN_HEADER
-
-LINE = json.dumps(ORDER, ensure_ascii=False)
-
-
-@pytest.fixture
-def run(minikafka, shared_broker, tmp_path, monkeypatch):
-    """Run a command in an empty directory; `lines` are the input of `produce`."""
-    monkeypatch.chdir(tmp_path)
-    Path("sale.avsc").write_text(record(field("int")))
-
-    def run(command: str, *lines: str, encoding: str = "utf-8"):
-        Path("input").write_text("\r\n".join(lines), encoding)
-        more = ["--file", "input"] if command.startswith("produce") else ["--exit-at-end"]
-        return minikafka(*command.split(), *more, "-b", shared_broker.bootstrap_servers)
-
-    return run
+from ..support.registries import call
+from .producing import LINE
+from .producing import run as run
+from .serializers import CASES, IN_HEADER, context, serialize
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.type)

@@ -11,8 +11,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ..kafka.json_program import JsonProgram, ProgramError
-from .conftest import call, record
-from .test_avro import field
+from ..support.registries import call, record
+from .schemas import field
 
 LIB = Path.home() / ".cache/minikafka/avro-1.12.1"
 """The directory with the jars; the Makefile has the same."""

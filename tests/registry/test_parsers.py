@@ -7,7 +7,7 @@ import pytest
 
 from minikafka.registry import parsers
 
-from .conftest import numbered
+from ..support.registries import numbered
 
 PATTERN = {"patternProperties": {"^(a+)+$": {"type": "string"}}}
 ENDLESS = {

@@ -7,7 +7,7 @@ import pytest
 from minikafka.registry.state import MAX_REFERENCE_DEPTH
 from minikafka.transport.http_server import Request
 
-from .conftest import numbered, record
+from ..support.registries import numbered, record
 
 PRICE = {"name": "price", "type": "int"}
 MONEY = record(PRICE, name="Money")

@@ -8,9 +8,8 @@ from minikafka.registry import parsers
 from minikafka.registry.formats import parsing
 from minikafka.registry.schema import Reference
 
-from .conftest import numbered, record
-from .test_avro import enum, field
-from .test_protobuf import ENTRY, LINE, TIP, bill, proto
+from ..support.registries import numbered, record
+from .schemas import ENTRY, LINE, TIP, bill, enum, field, proto
 
 NOTE = field("string", "note", default="")
 

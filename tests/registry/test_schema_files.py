@@ -8,11 +8,11 @@ from confluent_kafka.schema_registry import SchemaRegistryClient
 
 from minikafka.registry import schema_file
 
-from .conftest import call, record
+from ..support.registries import call, record
+from .producing import LINE
+from .producing import run as run
+from .schemas import field
 from .serializers import CASES, context, serialize
-from .test_avro import field
-from .test_encoding import LINE
-from .test_encoding import run as run
 
 AVRO, JSON, PROTOBUF = CASES
 with_cases = pytest.mark.parametrize("case", CASES, ids=lambda case: case.type)

@@ -9,16 +9,14 @@ import pytest
 from confluent_kafka.schema_registry import (
     AsyncSchemaRegistryClient,
     SchemaRegistryClient,
-    header_schema_id_serializer,
 )
 
-from ..clients.installed import NODE_MODULES, node_command
-from ..ui.conftest import open_page
-from ..waiting import DEADLINE_S
-from .serializers import CASES, ORDER, context, serialize
+from ..support.adapters.installed import NODE_MODULES, node_command
+from ..support.waiting import DEADLINE_S
+from ..ui.pages import open_page
+from .serializers import CASES, IN_HEADER, ORDER, context, serialize
 
 each_case = pytest.mark.parametrize("case", CASES, ids=lambda case: case.type)
-IN_HEADER = {"schema.id.serializer": header_schema_id_serializer}
 
 
 @pytest.fixture

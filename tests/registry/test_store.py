@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-from contextlib import asynccontextmanager
 
 import pytest
 
@@ -10,25 +9,12 @@ from minikafka import AdminClient, ConfigResource, Producer
 from minikafka.cli import main
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.registry import routes
-from minikafka.registry.parsers import Parsers
-from minikafka.registry.server import RegistryServer
-from minikafka.registry.settings import Settings
 from minikafka.registry.topic import TOPIC, Topic
 from minikafka.testing import Broker, Cluster
 from minikafka.testing.kafka import Kafka
 
-from ..waiting import block_until
-from .conftest import Api, numbered
-
-
-@asynccontextmanager
-async def registry_of(kafka: Kafka, **settings):
-    server = RegistryServer(Settings(kafka.bootstrap_servers, **settings))
-    server.parsers = Parsers(in_process=True)
-    try:
-        yield Api(server)
-    finally:
-        await server.stop()
+from ..support.registries import Api, numbered, registry_of
+from ..support.waiting import block_until
 
 
 @pytest.fixture

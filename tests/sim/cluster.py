@@ -7,7 +7,7 @@ from typing import Any
 
 from minikafka.broker.config.broker import BrokerConfig
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .loop import SimulatedLoop
 from .machine import EPOCH_MS, Machine
 

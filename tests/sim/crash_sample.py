@@ -7,8 +7,8 @@ from typing import Any, Self
 
 import pytest
 
-from .. import effort
 from ..broker.in_process import ServedNode
+from ..support import effort
 from .crash import crash
 from .disk import SimulatedDisk
 from .files import SimulatedFiles

@@ -18,7 +18,7 @@ from posixpath import dirname, relpath
 from random import Random
 from typing import Any
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .clients import TOPIC, Client
 from .crash import Way
 from .damage import damage_file, draw_damage

@@ -14,7 +14,7 @@ from minikafka.broker.log.deletion import DELETED_ENDING
 from minikafka.protocol.records import iterate, iterate_batches
 
 from ..broker.in_process import ServedNode, batch_of
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .crash import Way, crash
 from .disk import SimulatedDisk
 from .files import SimulatedFiles

@@ -17,7 +17,7 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 
 from ..broker.in_process import RawClient, ServedNode, SetClock, batch_of, produce_request
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .disk import SimulatedDisk
 from .files import SimulatedFiles
 from .loop import run_simulated

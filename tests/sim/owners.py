@@ -15,7 +15,7 @@ from minikafka.broker.group.consumer.group import ConsumerGroup
 from minikafka.broker.group.shard import GroupState
 from minikafka.protocol.api.consumer_group_heartbeat import STATIC_LEAVE_EPOCH
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .machine import Machine
 
 

@@ -14,7 +14,7 @@ from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.metadata.records import ProducerIdsReserved, decode
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .cluster import CONTROL_PORT, node_host
 from .loop import SimulatedLoop
 from .machine import Machine

@@ -20,7 +20,7 @@ from minikafka.broker.log import checkpoints
 from minikafka.broker.node.restore_marker import write_marker
 from minikafka.broker.node.stored_metadata import StoredMetadata
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .cluster import DATA_DIR
 from .crash import Way, crash
 from .disk import SimulatedDisk

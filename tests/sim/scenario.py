@@ -11,7 +11,7 @@ from typing import Any
 from minikafka.client.admin import AdminClient, NewTopic
 from minikafka.client.producer import Producer
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .machine import EPOCH_MS, Machine
 from .setup import Setup
 from .world import START_S, World

@@ -9,7 +9,7 @@ from minikafka.broker.share.state import DeliveryState, SharePartitionKey, Share
 
 from ..broker.handlers.share_member import GROUP, ShareMember
 from ..broker.in_process import ServedNode
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .crash_sample import LIVES, CrashSample
 
 TOPIC, RECORDS = "jobs", 60

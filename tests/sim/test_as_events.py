@@ -7,7 +7,7 @@ import pytest
 
 from .as_events import report_on
 from .cluster_history import ClusterHistory, Send
-from .test_cluster_check import C, good
+from .good_history import C, good
 
 
 def test_a_correct_history_is_valid_and_complete():

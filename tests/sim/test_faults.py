@@ -15,7 +15,7 @@ import pytest
 from minikafka.broker.log.files import StorageFailed
 from minikafka.protocol.errors import ErrorCode
 
-from .. import effort
+from ..support import effort
 from .crash import Way, crash
 from .disk import SimulatedDisk
 from .faults import ANY, EIO, ENOSPC, Fault

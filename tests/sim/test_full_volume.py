@@ -8,7 +8,7 @@ import pytest
 from minikafka.client.admin import NewTopic
 from minikafka.client.errors import KafkaError
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .cluster import DATA_DIR
 from .machine import EPOCH_MS
 from .scenario import Scenario

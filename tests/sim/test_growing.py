@@ -11,8 +11,8 @@ from minikafka.broker.node.quorum_growth import grow_quorum
 from minikafka.broker.raft import metadata_log
 from minikafka.broker.raft.peers import ForeignDirectory
 
-from .. import effort
-from ..parts import parts_of
+from ..support import effort
+from ..support.parts import parts_of
 from .cluster import voters
 from .crash import Way, crash
 from .machine import Machine

@@ -7,7 +7,7 @@ import pytest
 
 from minikafka import NewTopic, Producer
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .cluster import DATA_DIR
 from .three_nodes import ThreeNodes
 

@@ -18,7 +18,7 @@ import pytest
 from minikafka.broker.log.files import CorruptLog
 from minikafka.protocol.records import iterate_batches
 
-from .. import effort
+from ..support import effort
 from . import log_states
 from .crash import Way, crash
 from .files import SimulatedFiles

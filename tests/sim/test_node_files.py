@@ -13,8 +13,8 @@ from minikafka.broker.metadata.records import GroupConfigsChanged
 from minikafka.client.admin import NewTopic
 from minikafka.protocol.batch import iterate_batches
 
-from .. import effort
-from ..parts import parts_of
+from ..support import effort
+from ..support.parts import parts_of
 from .cluster import DATA_DIR
 from .crash import Way, crash
 from .disk import FileNode, SimulatedDisk

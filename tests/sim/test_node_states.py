@@ -8,7 +8,7 @@ import pytest
 
 from minikafka.broker.log.checkpoints import CLEAN_SHUTDOWN
 
-from .. import effort
+from ..support import effort
 from .crash import Way, crash
 from .disk import SimulatedDisk
 from .files import SimulatedFiles

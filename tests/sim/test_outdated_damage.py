@@ -4,7 +4,7 @@ import pytest
 
 from minikafka import TopicPartition
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .three_nodes import ThreeNodes
 
 FLIPS = {"higher epoch": (15, 0x40), "lower epoch": (15, 0x01), "record": (65, 0x01)}

@@ -2,7 +2,7 @@
 
 from minikafka.broker.raft.raft import Raft
 
-from .. import effort
+from ..support import effort
 from .quorum_world import QuorumWorld
 
 SEEDS = effort.rounds("MINIKAFKA_QUORUM_SEEDS", 3)

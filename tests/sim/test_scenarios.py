@@ -12,7 +12,7 @@ import pytest
 
 from minikafka.broker.metadata.image import PartitionImage
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .crash import Way, crash
 from .machine import Machine
 from .nemesis import Nemesis

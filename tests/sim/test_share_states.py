@@ -1,6 +1,6 @@
 """Checks the crash states of the share coordinator; see `share_states`."""
 
-from .. import effort
+from ..support import effort
 from .share_states import ShareSample
 
 STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 1500) // 80

@@ -1,6 +1,6 @@
 """Checks the crash states of a node with open transactions; see `transaction_states`."""
 
-from .. import effort
+from ..support import effort
 from .transaction_states import TransactionSample
 
 STATES = effort.rounds("MINIKAFKA_CRASH_STATES", 1500) // 40

@@ -8,7 +8,7 @@ import pytest
 from minikafka.protocol.batch import assign_offset
 from minikafka.protocol.records import BatchBuilder
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .watch import Watch
 
 NAME = ("orders", 0)

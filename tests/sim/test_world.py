@@ -7,20 +7,19 @@ import os
 import re
 import subprocess
 import sys
-from pathlib import Path
 
-from .. import effort
+from ..support import effort
+from ..support.checkout import ROOT
+from ..support.waiting import SEARCH_TIMEOUT_S
 from .search import stored_seeds
 from .setup import Setup
 from .world import run_seed
 
-ROOT = Path(__file__).parents[2]
 SEEDS = effort.rounds("MINIKAFKA_SIM_SEEDS", 2)
 TRANSACTION_SEEDS = effort.rounds("MINIKAFKA_SIM_SEEDS", 1)
 FIRST_SEED = 2
 """The first of two short runs: a node alone, and three nodes."""
 SECONDS = float(os.environ.get("MINIKAFKA_SIM_SECONDS", "60"))
-SEARCH_TIMEOUT_S = 600
 
 
 def search(*options: str) -> str:

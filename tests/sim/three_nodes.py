@@ -9,7 +9,7 @@ from minikafka.broker.replica.partition import Partition
 from minikafka.client.admin import AdminClient, NewTopic
 from minikafka.client.producer import Producer
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .cluster import SimulatedCluster, voters
 
 CHECK_S = 1.0

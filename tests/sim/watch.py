@@ -32,7 +32,7 @@ from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.records import iterate_batches
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .machine import Machine
 from .owners import Owners
 

@@ -28,7 +28,7 @@ from minikafka.client.record import ConsumerRecord
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 
-from ..parts import parts_of
+from ..support.parts import parts_of
 from .as_events import report_on
 from .clients import (
     API_TIMEOUT_MS,

@@ -9,7 +9,7 @@ from contextlib import closing
 from importlib import import_module
 from typing import Any
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 # The types that it comes with leave most things unknown.
 confluent: Any = import_module("confluent_kafka")

@@ -11,7 +11,7 @@ from minikafka.transport.connection import UnsupportedByCluster
 from ..chaos.cluster_trial import ClusterTrial
 from ..chaos.progress import Progress
 from ..history.workload import PARTITIONS, TOPIC
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 GROUP, SHARE_GROUP = "migrating", "sharing"
 POLL_MS = 200

@@ -9,12 +9,12 @@ from minikafka import NewTopic, TopicPartition
 from minikafka.sync import Consumer, Producer
 from minikafka.testing.broker import Broker
 
-from .. import effort
-from ..agreement import Cluster, create_topics
 from ..chaos.cluster_trial import is_in_sync
-from ..damage.test_processes import make_leader
-from ..waiting import DEADLINE_MS, block_until
-from .test_upgrade import unpack
+from ..support import effort
+from ..support.agreement import Cluster, create_topics
+from ..support.leaders import make_leader
+from ..support.releases import unpack
+from ..support.waiting import DEADLINE_MS, block_until
 
 RELEASE = "70a12dc"
 TOPIC = "ledger"

@@ -17,12 +17,12 @@ import pytest
 
 from minikafka.testing import Broker
 
-from .. import effort
-from ..agreement import Cluster
-from ..waiting import DEADLINE_S, block_until
+from ..support import effort
+from ..support.agreement import Cluster
+from ..support.waiting import DEADLINE_S, block_until
+from .archives import NO_EXPIRY, RELEASES
 from .content import confluent, read_content, read_records
 
-RELEASES = Path(__file__).parent
 MANIFESTS = {
     path.parent.name: json.loads(path.read_text()) for path in RELEASES.glob("*/manifest.json")
 }
@@ -33,19 +33,6 @@ ARCHIVES = effort.variants(
     "6793a972/cluster-clean",
     "5c02705c/cluster-clean",
 )
-
-CENTURY_MS = 100 * 365 * 86_400_000
-NO_EXPIRY = {
-    "log.retention.ms": -1,
-    "log.retention.check.interval.ms": CENTURY_MS,
-    "log.cleaner.enable": "false",
-    "offsets.retention.minutes": CENTURY_MS // 60_000,
-    "producer.id.expiration.ms": 2**31 - 1,
-    "transactional.id.expiration.ms": 2**31 - 1,
-    # Expired producers are removed with a checkpoint.
-    "log.flush.offset.checkpoint.interval.ms": 3_600_000,
-}
-"""The archives grow old, and what is in them must not expire."""
 
 
 @pytest.mark.parametrize("path", ARCHIVES)

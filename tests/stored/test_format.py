@@ -10,13 +10,13 @@ import pytest
 
 from minikafka.testing.broker import BrokerFailed
 
-from ..agreement import Cluster
+from ..broker.in_process import listing
 from ..broker.metrics.pages import Samples
-from ..broker.node.test_node import listing
-from ..cli.conftest import run_process
-from ..ui.conftest import open_page
-from ..waiting import block_until
-from .test_upgrade import unpack
+from ..support.agreement import Cluster
+from ..support.commands import run_process
+from ..support.releases import unpack
+from ..support.waiting import block_until
+from ..ui.pages import open_page
 
 LAST_RELEASE_OF_FORMAT_1 = "e687fdc"
 

@@ -13,8 +13,8 @@ import pytest
 from minikafka.tasks import Job, Queue
 from minikafka.testing import Broker, Queues
 
-from ..waiting import DEADLINE_S, block_until
-from .test_upgrade import LATEST, WITHOUT_PAUSES, WITHOUT_REPAIR, unpack
+from ..support.releases import LATEST, WITHOUT_PAUSES, WITHOUT_REPAIR, unpack
+from ..support.waiting import DEADLINE_S, block_until
 
 PROGRAM = (sys.executable, Path(__file__).with_name("queue_program.py"))
 COMMAND = Path(sys.executable).with_name("minikafka")

@@ -15,9 +15,9 @@ from minikafka.tasks import Job, Queue
 from minikafka.tasks.sqlalchemy import Outbox
 from minikafka.testing import Queues
 
-from .. import effort
-from ..cli.conftest import run_process
-from .test_queues import NODES, cluster_of
+from ..support import effort
+from ..support.commands import run_process
+from .archives import NODES, cluster_of
 
 
 @pytest.mark.parametrize("archive", effort.variants(NODES, "tasks-lone"))

@@ -18,12 +18,11 @@ import pytest
 from minikafka.tasks import Job, Queue, current_attempt
 from minikafka.testing import Queues, Registry
 
-from .. import effort
-from ..agreement import Cluster
-from ..waiting import DEADLINE_S, block_until
-from .test_data import NO_EXPIRY, RELEASES
+from ..support import effort
+from ..support.agreement import Cluster
+from ..support.waiting import DEADLINE_S, block_until
+from .archives import NODES, cluster_of
 
-NODES = {"tasks-lone": 1, "tasks-cluster": 3}
 SETTINGS = """
 INSTALLED_APPS = ["minikafka.django_backend", "shop"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "database/db.sqlite3"}}
@@ -45,14 +44,6 @@ def stored(request, tmp_path_factory) -> Iterator[tuple[Cluster, Path]]:
     directory = tmp_path_factory.mktemp("stored")
     with cluster_of("70a12dc", request.param, directory) as cluster:
         yield cluster, directory
-
-
-def cluster_of(release: str, archive: str, directory: Path) -> Cluster:
-    """Unpack an archive, and return the cluster that serves it."""
-    path = RELEASES / release / f"{archive}.tar.gz"
-    subprocess.run(["tar", "-xf", path, "-C", directory], check=True)
-    options = [part for key, value in NO_EXPIRY.items() for part in ("-c", f"{key}={value}")]
-    return Cluster(*options, nodes=NODES[archive], data_dir=directory)
 
 
 @pytest.mark.parametrize("name", ["shared", "plain"])

@@ -18,8 +18,8 @@ from minikafka.tasks.sqlalchemy import Outbox
 from minikafka.tasks.worker.scheduler import Scheduler
 from minikafka.testing import Queues
 
-from .. import effort
-from .test_queues import NODES, cluster_of
+from ..support import effort
+from .archives import NODES, cluster_of
 
 
 @pytest.mark.parametrize("archive", effort.variants(NODES, "tasks-lone"))

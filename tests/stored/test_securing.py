@@ -17,11 +17,12 @@ from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 from minikafka.transport.connector import PLAINTEXT, Connector
 
-from ..broker.network.test_control_security import sasl_ssl
 from ..broker.security.secured import client_context
-from ..certificates import HOST, authority_pem, identity
-from ..waiting import DEADLINE_MS, until
-from .test_upgrade import ROOT, unpack
+from ..support.certificates import HOST, authority_pem, identity
+from ..support.checkout import ROOT
+from ..support.listeners import sasl_ssl
+from ..support.releases import unpack
+from ..support.waiting import DEADLINE_MS, until
 
 PARTITIONS = 3
 PORTS = (9092, 9094, 19092)

@@ -1,7 +1,6 @@
 """A running cluster of a released version is upgraded node by node, and nothing is lost."""
 
 import asyncio
-import subprocess
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
@@ -16,25 +15,22 @@ from minikafka.sync import AdminClient, Consumer, Producer, ShareConsumer
 from minikafka.testing.broker import Broker, BrokerFailed
 from minikafka.transport.connection import UnsupportedByCluster
 
-from .. import effort
 from ..broker.clusters import Cluster
-from ..broker.config.test_listeners import NO_LISTEN, advertised
-from ..broker.handlers.test_incremental_alter_configs import resource_of
-from ..broker.handlers.test_users_and_acls import READ, WITH_ACLS, altering, creating, upsertion
 from ..broker.in_process import SetClock, batch_of, listing, serving
 from ..chaos.cluster_trial import ClusterTrial
 from ..chaos.transaction_trial import TransactionTrial
-from ..waiting import DEADLINE_S, block_until, carry_out
+from ..support import effort
+from ..support.acl_requests import READ, WITH_ACLS, altering, creating, upsertion
+from ..support.config_requests import resource_of
+from ..support.listeners import NO_LISTEN, advertised
+from ..support.releases import LATEST, WITHOUT_PAUSES, unpack
+from ..support.waiting import DEADLINE_S, block_until, carry_out
 from .new_groups import DEADLINE_MS, Migration
 
-ROOT = Path(__file__).parent.parent.parent
 RELEASES = sorted(path.parent.name for path in Path(__file__).parent.glob("*/surface.json"))
 WITHOUT_TRANSACTIONS = "1618d42"
 WITHOUT_NEW_GROUPS = "e687fdc"
 WITHOUT_QUEUES = "3f07961"
-WITHOUT_REPAIR = "70a12dc"
-WITHOUT_PAUSES = "6793a972"
-LATEST = "5c02705c"
 BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
 
 # Clients leave the sockets of failed connections to the garbage collector.
@@ -229,17 +225,6 @@ async def test_later_formats_are_refused_while_the_controller_runs_a_release(rel
     finally:
         await new.stop()
         await asyncio.to_thread(old.close)
-
-
-def unpack(commit: str, directory: Path) -> Path:
-    """The folder with the package of that commit, which Git has."""
-    found = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True)
-    if found.returncode:
-        pytest.skip(f"this checkout has no commit {commit}: git fetch --unshallow brings it")
-    package = directory / "minikafka"
-    package.mkdir(parents=True)
-    subprocess.run(["tar", "-xf", "-", "-C", package], input=found.stdout, check=True)
-    return directory
 
 
 def upgrade(node_id: int, trial: ClusterTrial) -> None:

@@ -1,12 +1,14 @@
 """A broker for the queues of one file, and a queue for each test."""
 
-import uuid
 from collections.abc import Iterator
 
 import pytest
 
 from minikafka.tasks import Queue
 from minikafka.testing import Broker, Queues
+
+from ..support.queues import name as name
+from ..support.queues import queue as queue
 
 
 @pytest.fixture
@@ -15,16 +17,6 @@ def queues(shared_broker: Broker) -> Iterator[Queues]:
         yield redirected
 
 
-@pytest.fixture
-def name() -> str:
-    return uuid.uuid4().hex
-
-
 @pytest.fixture(params=[True, False], ids=["share", "fallback"])
 def any_queue(request: pytest.FixtureRequest, name: str, queues: Queues) -> Queue:
     return Queue(name, share=request.param)
-
-
-@pytest.fixture
-def queue(name: str, queues: Queues) -> Queue:
-    return Queue(name)

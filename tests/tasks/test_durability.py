@@ -10,8 +10,8 @@ from minikafka.sync import AdminClient
 from minikafka.tasks import Job, Queue, QueueWorker
 from minikafka.testing import Cluster, Queues
 
-from ..waiting import DEADLINE_S, block_until
-from .test_working import configs
+from ..support.queues import configs
+from ..support.waiting import DEADLINE_S, block_until
 
 
 def test_a_queue_gets_three_replicas_and_needs_two_although_a_node_is_down():

@@ -14,11 +14,9 @@ from sqlalchemy import create_engine
 
 from minikafka.tasks import Job, QueueWorker, Reject
 
-from ..postgres import running_postgres
-from ..waiting import block_until
-
-GUIDE = (Path(__file__).parents[2] / "docs/tasks.md").read_text()
-PROGRAMS = re.findall(r"(?s)```py\n(.*?)```", GUIDE)
+from ..support.postgres import running_postgres
+from ..support.tasks_guide import GUIDE, PROGRAMS
+from ..support.waiting import block_until
 
 
 @pytest.fixture

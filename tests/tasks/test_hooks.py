@@ -19,8 +19,8 @@ from minikafka.tasks.job import MAX_ENVELOPE_BYTES
 from minikafka.tasks.worker import hook_sender, tries
 from minikafka.testing.queue_run import RunResult
 
-from ..power_failure import lose_records
-from ..waiting import DEADLINE_S
+from ..support.power_failure import lose_records
+from ..support.waiting import DEADLINE_S
 
 
 async def end(how: str, **others: object) -> None:

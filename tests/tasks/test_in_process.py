@@ -9,7 +9,7 @@ from minikafka.tasks.sending import close_senders
 from minikafka.transport.addresses import format_address
 
 from ..broker.in_process import serving
-from ..waiting import until
+from ..support.waiting import until
 
 
 @pytest.mark.parametrize("share", [True, False], ids=["share", "fallback"])

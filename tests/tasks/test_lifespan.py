@@ -10,7 +10,7 @@ import pytest
 from minikafka import Threads
 from minikafka.tasks import Queue, QueueWorker
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import pytest
 
 from minikafka.tasks import rounds
 
-from ..waiting import until
+from ..support.waiting import until
 
 
 class Cluster:

@@ -14,7 +14,7 @@ from minikafka.tasks import Job, Queue
 from minikafka.tasks.sending import close_senders
 from minikafka.testing import Broker
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 
 FORKING = """
 import multiprocessing, sys

@@ -10,9 +10,9 @@ import pytest
 
 from minikafka.tasks import Job, Queue
 
-from ..chaos.test_shop import Programs
-from ..effort import variants
-from .test_guide import PROGRAMS
+from ..support.effort import variants
+from ..support.programs import Programs
+from ..support.tasks_guide import PROGRAMS
 
 [RECIPE] = [each for each in PROGRAMS if "sentry" in each]
 TASKS = """

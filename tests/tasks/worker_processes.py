@@ -8,7 +8,7 @@ from pathlib import Path
 from minikafka.tasks import Job, Queue
 from minikafka.tasks.sending import close_senders
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 
 PROGRAM = """
 import asyncio, os, sys

@@ -16,7 +16,7 @@ from minikafka import KafkaTimeout
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker, BrokerFailed
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 
 
 def test_a_broker_keeps_its_port_and_its_temporary_data_until_it_is_closed():

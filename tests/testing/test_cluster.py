@@ -13,7 +13,7 @@ from minikafka.testing.broker import Broker, BrokerFailed
 from minikafka.testing.cluster import Cluster
 from minikafka.testing.ports import HOST, ReservedPorts
 
-from ..waiting import block_until
+from ..support.waiting import block_until
 
 
 def test_reserved_ports_are_all_different():

@@ -20,7 +20,7 @@ from minikafka.testing.node.system_calls import ReplaceableCalls
 from minikafka.testing.notices import TestKitWarning
 
 from ..broker.in_process import RawClient, fetch_request
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 
 @pytest.fixture(scope="module")

@@ -16,7 +16,7 @@ import pytest
 from minikafka.testing import Broker, BrokerFailed
 from minikafka.testing.forked_process import ForkServer, fork_server
 
-from ..waiting import DEADLINE_S, block_until
+from ..support.waiting import DEADLINE_S, block_until
 
 PARENT = """
 import os, signal, sys

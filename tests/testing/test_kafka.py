@@ -12,7 +12,7 @@ from minikafka.protocol.errors import ErrorCode, KafkaError, MessageTooLarge
 from minikafka.sync import Producer
 from minikafka.testing import Broker, Cluster
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 UNKNOWN_TOPIC_GRACE_MS = "minikafka.client.network.network.UNKNOWN_TOPIC_GRACE_MS"
 """How long a client waits for a topic that may be new."""

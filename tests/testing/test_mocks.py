@@ -13,7 +13,7 @@ import minikafka
 from minikafka.tasks.kit_brokers import are_kit_brokers
 from minikafka.testing import Broker, Cluster
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 WITH_MOCKS = """
 import contextlib, os, random

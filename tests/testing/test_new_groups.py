@@ -18,7 +18,7 @@ from minikafka.testing.faults import Stage
 
 from ..broker.in_process import RawClient
 from ..compat.share_worker import KINDS, POLL_MS, start_member
-from ..waiting import block_until
+from ..support.waiting import block_until
 
 JOBS = "jobs"
 """The name of the topic and of the group."""

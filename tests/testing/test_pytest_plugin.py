@@ -1,8 +1,5 @@
 """The pytest plugin, in a project that knows nothing of this one's conftest.py."""
 
-import os
-import subprocess
-import sys
 from importlib.metadata import entry_points
 from pathlib import Path
 
@@ -12,38 +9,12 @@ from minikafka.testing import Broker
 from minikafka.testing.ports import ReservedPorts
 from minikafka.testing.pytest_plugin import EXTERNAL
 
-from ..waiting import DEADLINE_S
-
-WITHOUT = ("-p", "no:cacheprovider", "-p", "no:hypothesispytest")
-"""Plugins that the programs do not need; the import of Hypothesis takes most of the time."""
-PYTEST_INI = """
-[pytest]
-asyncio_mode = auto
-asyncio_default_fixture_loop_scope = function
-filterwarnings = error
-"""
+from ..support.user_tests import run_pytest
 
 pytestmark = pytest.mark.skipif(
     not entry_points(group="pytest11", name="minikafka"),
     reason="minikafka was installed before it had a plugin: run make",
 )
-
-
-def run_pytest(directory: Path, program: str, *options: str, **environment: str) -> str:
-    """Run the tests of a program, and return pytest's output."""
-    (directory / "test_program.py").write_text(program)
-    (directory / "pytest.ini").write_text(PYTEST_INI)
-    inherited = {k: v for k, v in os.environ.items() if not k.startswith("PYTEST_")}
-    process = subprocess.run(
-        [sys.executable, "-m", "pytest", *WITHOUT, *options],
-        cwd=directory,
-        env=inherited | environment,
-        capture_output=True,
-        text=True,
-        timeout=DEADLINE_S,
-        check=False,
-    )
-    return process.stdout + process.stderr
 
 
 def test_settings_fix_ports_ids_and_variables(tmp_path: Path):

@@ -14,7 +14,7 @@ from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker, Cluster
 from minikafka.testing.faults import Stage
 
-from ..waiting import DEADLINE_MS, DEADLINE_S
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
 
 ORDERS = TopicPartition("orders", 0)
 

@@ -11,7 +11,7 @@ from minikafka.protocol.acls import Acl
 from minikafka.sync import AdminClient
 from minikafka.testing import Broker, BrokerFailed, Cluster
 
-from ..waiting import block_until
+from ..support.waiting import block_until
 
 ACL = Acl("User:alice", "read", "topic", "orders")
 

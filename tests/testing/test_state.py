@@ -11,7 +11,7 @@ from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker, Cluster
 from minikafka.testing.external import ExternalKafka
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 TOPIC = "orders"
 HOUR_MS = 3_600_000

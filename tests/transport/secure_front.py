@@ -29,7 +29,7 @@ from minikafka.protocol.header import (
 )
 from minikafka.testing.ports import HOST, ReservedPorts
 
-from ..certificates import authority_pem, server_context
+from ..support.certificates import authority_pem, server_context
 from .scripted_broker import API_VERSIONS, PRODUCE, frame_of
 
 HANDSHAKE, AUTHENTICATE = 17, 36

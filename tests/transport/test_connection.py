@@ -10,7 +10,6 @@ from minikafka.protocol.api.api_versions import ApiVersion, ApiVersionsResponse
 from minikafka.protocol.api.create_topics import CreateTopicsRequest
 from minikafka.protocol.api.metadata import (
     MetadataRequest,
-    MetadataRequestTopic,
     MetadataResponse,
     MetadataResponseBroker,
 )
@@ -30,6 +29,7 @@ from minikafka.transport.errors import (
     UnsupportedByCluster,
 )
 
+from .requests import LONG_MS, metadata_of, request_for
 from .scripted_broker import (
     API_VERSIONS,
     HANG_UP,
@@ -40,20 +40,6 @@ from .scripted_broker import (
     ScriptedBroker,
     frame_of,
 )
-
-LONG_MS = 60_000
-
-
-def metadata_of(request: MetadataRequest) -> MetadataResponse:
-    """Return a response with the topic names of the request as host names."""
-    names = [topic.name or "" for topic in request.topics or []]
-    brokers = [MetadataResponseBroker(node_id=1, host=name, port=1) for name in names]
-    return MetadataResponse(brokers=brokers, topics=[])
-
-
-def request_for(name: str) -> MetadataRequest:
-    """Return a request; `metadata_of` returns `name` in the response."""
-    return MetadataRequest(topics=[MetadataRequestTopic(name=name)])
 
 
 async def connect(broker: ScriptedBroker, timeout_ms: int = LONG_MS) -> Connection:

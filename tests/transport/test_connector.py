@@ -12,20 +12,12 @@ from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.transport.connector import PLAINTEXT, Connector
 from minikafka.transport.login import Login
 
-from ..certificates import identity
+from ..support.certificates import identity
+from .requests import FOR_EVER_MS, error_of
 from .scripted_broker import API_VERSIONS, HANG_UP, ScriptedBroker
 from .secure_front import MECHANISMS, PASSWORD, SecureFront
 
 PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
-FOR_EVER_MS = 3_600_000
-
-
-async def error_of(**options) -> minikafka.KafkaError:
-    """Return the error of a start, which must not wait for its timeout or show the password."""
-    with pytest.raises(minikafka.KafkaError) as caught:
-        await AdminClient(**options, request_timeout_ms=FOR_EVER_MS).start()
-    assert PASSWORD[:2] not in repr(caught.value)
-    return caught.value
 
 
 async def reaches(**options) -> bool:

@@ -13,9 +13,9 @@ from minikafka.transport.connector import Connector
 from minikafka.transport.errors import NetworkException
 from minikafka.transport.login import Login
 
+from .requests import LONG_MS, metadata_of, request_for
 from .scripted_broker import METADATA, PRODUCE, ScriptedBroker
 from .secure_front import PASSWORD, TOKEN, USER, SecureFront
-from .test_connection import LONG_MS, metadata_of, request_for
 
 
 @pytest.fixture

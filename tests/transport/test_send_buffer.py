@@ -24,7 +24,7 @@ from minikafka.transport.send_buffer import (
     join_neighbours,
 )
 
-from ..waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S
 
 FILE_BYTES = 3 << 20
 SMALL_BUFFER_BYTES = 32 << 10

@@ -11,8 +11,8 @@ import uvloop
 
 from minikafka.transport.tls_server import TlsServer
 
-from ..certificates import HOST, authority_pem, server_context
-from ..waiting import DEADLINE_S
+from ..support.certificates import HOST, authority_pem, server_context
+from ..support.waiting import DEADLINE_S
 
 
 class MoodyEcho(asyncio.BufferedProtocol):

@@ -11,7 +11,7 @@ import pytest
 from minikafka.tutorials import workshop
 from minikafka.tutorials.language import korean_sentences, translated
 
-from ..test_tidy import LINK, leads_somewhere
+from ..support.documents import LINK, leads_somewhere
 from . import korean, notebooks
 from .sentences import sentences
 

@@ -12,7 +12,7 @@ from nbformat import read as read_notebook
 from minikafka.tutorials.stages import CHAPTERS as STAGES
 from minikafka.tutorials.stages import TASKS, stage, unsolved
 
-from ..test_tidy import CODE_REFERENCE, LINK, is_code, leads_somewhere
+from ..support.documents import CODE_REFERENCE, LINK, is_code, leads_somewhere
 from . import notebooks
 
 CHAPTERS = notebooks.sources()

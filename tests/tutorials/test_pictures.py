@@ -12,7 +12,7 @@ from minikafka.tutorials.pictures import (
     show_window,
 )
 
-from .. import effort
+from ..support import effort
 
 
 def texts(figure):

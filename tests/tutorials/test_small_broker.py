@@ -18,14 +18,14 @@ from minikafka.testing.ports import ReservedPorts
 from minikafka.tutorials import small_broker
 from minikafka.tutorials.stages import stage
 
-from ..clients.aiokafka_client import AiokafkaClient
-from ..clients.client import Client, contents, record
-from ..clients.confluent_client import ConfluentClient
-from ..clients.kafka_python_client import KafkaPythonClient
-from ..clients.kcat_client import PROGRAM, KcatClient
-from ..clients.minikafka_client import MinikafkaClient
 from ..compat.team import team
-from ..waiting import DEADLINE_S, block_until
+from ..support.adapters.aiokafka_client import AiokafkaClient
+from ..support.adapters.client import Client, contents, record
+from ..support.adapters.confluent_client import ConfluentClient
+from ..support.adapters.kafka_python_client import KafkaPythonClient
+from ..support.adapters.kcat_client import PROGRAM, KcatClient
+from ..support.adapters.minikafka_client import MinikafkaClient
+from ..support.waiting import DEADLINE_S, block_until
 
 CLIENTS = (ConfluentClient, KafkaPythonClient, AiokafkaClient, KcatClient, MinikafkaClient)
 GROUP_CLIENTS = ("confluent", "kafka-python", "aiokafka")

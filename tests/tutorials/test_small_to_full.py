@@ -5,7 +5,7 @@ import re
 
 from minikafka.website.build import EXCERPT, ROOT, source_of
 
-from ..test_tidy import CODE_REFERENCE, is_code
+from ..support.documents import CODE_REFERENCE, is_code
 
 PAGE = (ROOT / "docs/small-to-full.md").read_text()
 ROWS = re.findall(r"^\| (`.*?) \| (.*?) \|", PAGE, re.MULTILINE)

@@ -13,8 +13,8 @@ from playwright.sync_api import Locator, Page, expect
 from minikafka import NewTopic, TopicPartition
 from minikafka.sync import AdminClient, Producer, ShareConsumer
 
-from ..agreement import Cluster
-from ..waiting import DEADLINE_MS
+from ..support.agreement import Cluster
+from ..support.waiting import DEADLINE_MS
 from .browser import Ui, start_ui
 
 PICTURES = Path(__file__).parents[2] / "docs" / "pictures"

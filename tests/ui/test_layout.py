@@ -9,7 +9,7 @@ from playwright.sync_api import Page, expect
 from minikafka.tasks import Queue, Reject
 from minikafka.testing import Broker, Queues
 
-from ..waiting import DEADLINE_MS
+from ..support.waiting import DEADLINE_MS
 from .browser import PROGRAM, Ui, browse
 
 pytestmark = pytest.mark.skipif(PROGRAM is None, reason="Chromium is not installed")

@@ -13,9 +13,9 @@ from minikafka.ui.live import LiveReader
 from minikafka.ui.reading import ClusterReader
 from minikafka.ui.source import find_source, url_of
 
-from ..agreement import Cluster
-from ..waiting import DEADLINE_MS, DEADLINE_S
-from .conftest import values_of
+from ..support.agreement import Cluster
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
+from .pages import values_of
 
 
 async def test_a_decision_is_an_event_with_its_source(page, shared_broker):

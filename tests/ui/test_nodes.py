@@ -8,8 +8,8 @@ from minikafka import AdminClient, NewTopic, TopicPartition
 from minikafka.testing import cluster_server
 from minikafka.ui import reading
 
-from ..agreement import Cluster, create_topics
-from .conftest import open_page
+from ..support.agreement import Cluster, create_topics
+from .pages import open_page
 
 
 def has_second_node(state: str) -> Callable[[Any], bool]:

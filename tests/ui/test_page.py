@@ -10,9 +10,9 @@ from minikafka import NewTopic
 from minikafka.sync import AdminClient, Consumer, Producer, ShareConsumer
 from minikafka.ui.content import MAX_HEADERS, describe_record
 
-from ..agreement import Cluster, create_topics
-from ..client.work.dead_letters.test_topic import new_shop
-from ..waiting import DEADLINE_MS
+from ..support.agreement import Cluster, create_topics
+from ..support.dead_letters import new_shop
+from ..support.waiting import DEADLINE_MS
 from .browser import PROGRAM, Ui, start_ui
 
 pytestmark = pytest.mark.skipif(

@@ -13,9 +13,9 @@ from aiohttp import ClientConnectionError, ClientSession
 from minikafka import NewTopic
 from minikafka.testing.ports import ReservedPorts
 
-from ..agreement import create_topics
-from ..waiting import DEADLINE_S
-from .conftest import Page
+from ..support.agreement import create_topics
+from ..support.waiting import DEADLINE_S
+from .pages import Page
 
 URL = re.compile(r"web UI.*: (http://127\.0\.0\.1:\d+)/#token=(\S+)$")
 

@@ -22,8 +22,8 @@ from minikafka.transport.connector import Connector
 from minikafka.ui import records
 from minikafka.ui.records import parse_query
 
-from ..waiting import DEADLINE_S
-from .conftest import values_of
+from ..support.waiting import DEADLINE_S
+from .pages import values_of
 
 START_MS = int(time.time() * 1000)
 TOPIC = "/api/topics/{}/messages"

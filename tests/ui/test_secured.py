@@ -3,8 +3,8 @@
 from minikafka import Acl, NewTopic
 from minikafka.ui.reading import ClusterReader
 
-from ..broker.network.test_control_security import ACLS, admin_of, listeners, sasl_ssl
 from ..broker.security.secured import secured
+from ..support.listeners import ACLS, admin_of, listeners, sasl_ssl
 
 
 async def test_describe_is_enough_to_find_the_control_port_and_the_segments(tmp_path):

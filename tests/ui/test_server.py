@@ -11,7 +11,7 @@ from minikafka.testing.ports import ReservedPorts
 from minikafka.ui import reading, server
 
 from ..transport.scripted_broker import API_VERSIONS, SILENCE, ScriptedBroker
-from .conftest import open_page
+from .pages import open_page
 
 
 async def test_the_page_may_only_run_its_own_scripts(page):

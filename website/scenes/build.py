@@ -43,7 +43,15 @@ PACKAGES: Final = (
     "transport",
     "ui",
 )
-OTHERS: Final = ("*.py", "website/**/*.py", "testing/*.py", "tests/*.py", "tests/sim/*.py")
+OTHERS: Final = (
+    "*.py",
+    "website/**/*.py",
+    "testing/*.py",
+    "tests/__init__.py",
+    "tests/support/__init__.py",
+    "tests/support/parts.py",
+    "tests/sim/*.py",
+)
 CHECKER: Final = (
     "__init__.py",
     "tutorials/**/__init__.py",

@@ -19,26 +19,14 @@ from minikafka.broker.metadata.image import Image
 from minikafka.broker.metadata.records import BrokerRegistered
 from minikafka.broker.network.server import Server
 from minikafka.broker.security.exposure import check_membership
-from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.control import NODE_REQUESTS, ListenerAddress, RegisterBroker
 from minikafka.protocol.control_frame import SIZE, decode, encode
 
+from ...support.listeners import NO_LISTEN, advertised
 from ..clusters import Cluster
-from ..in_process import RawClient, serving
+from ..in_process import serving
 
-NO_LISTEN = {"listen": "127.0.0.1:9092", "controller_listen": ""}
-"""The defaults, which the helpers of these tests would change."""
 TWO = "PLAINTEXT://:9092,INTERNAL://10.0.0.1:19092"
-
-
-async def advertised(address: tuple[str, int]) -> dict[int, tuple[str, int]]:
-    """Return the addresses of all brokers that a client of this listener gets."""
-    client = await RawClient.connect(address)
-    try:
-        answer = await client.call(MetadataRequest(topics=[]), 12)
-    finally:
-        await client.close()
-    return {each.node_id: (each.host, each.port) for each in answer.brokers}
 
 
 async def test_the_clients_of_each_listener_get_its_advertised_address(tmp_path: Path) -> None:

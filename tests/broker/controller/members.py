@@ -15,8 +15,8 @@ from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.node.cluster_member import BrokerSession
 from minikafka.protocol.control import Heartbeat, RegisterBroker
 
-from ...waiting import until
-from .test_controller import controller_of
+from ...support.controllers import controller_of
+from ...support.waiting import until
 
 VOTERS = "1@127.0.0.1:1,2@127.0.0.1:2,3@127.0.0.1:3"
 SESSION_S = 600

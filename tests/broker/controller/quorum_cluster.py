@@ -25,7 +25,7 @@ from minikafka.broker.raft.peers import QuorumConfig
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.testing.ports import ReservedPorts
 
-from ...waiting import DEADLINE_S, until
+from ...support.waiting import DEADLINE_S, until
 from ..in_process import SetClock
 from ..replica.unreliable_files import UnreliableFiles
 

@@ -28,7 +28,7 @@ from minikafka.protocol.control import (
     SupportedFeature,
 )
 
-from ...waiting import until
+from ...support.waiting import until
 from ..in_process import SteppedLoop, run_stepped
 from .members import CONFIG, SESSION_S, Cluster
 

@@ -16,7 +16,7 @@ from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.node.cluster_member import BrokerSession
 from minikafka.protocol.control import RegisterBroker
 
-from ...waiting import until
+from ...support.waiting import until
 from ..replica.unreliable_files import FULL
 from .members import VOTERS
 from .quorum_cluster import ControllerNode, cluster, on_unreliable_disks, reserving

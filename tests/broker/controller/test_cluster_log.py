@@ -20,7 +20,7 @@ from minikafka.broker.metadata.records import (
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.broker.raft.records import ControllerElected, MetadataRecord
 
-from ..metadata.test_image import CREATED, ORDERS, image_of
+from ...support.images import CREATED, ORDERS, image_of
 
 changed = partial(PartitionChanged, topic_id=ORDERS, index=0)
 

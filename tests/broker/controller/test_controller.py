@@ -1,67 +1,25 @@
 """The controller of a standalone node: order of commands, durability, and replay at the start."""
 
 import asyncio
-from collections.abc import Callable
 from pathlib import Path
-from random import Random
 
 import msgpack
 import pytest
 
-from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.controller import controller as service_module
-from minikafka.broker.controller.brokers import register_broker
 from minikafka.broker.controller.command import CommandResult
-from minikafka.broker.controller.controller import Controller
 from minikafka.broker.controller.producer_ids import reserve_producer_ids
-from minikafka.broker.controller.topics import NewTopic, create_topic, delete_topic
-from minikafka.broker.log.files import Files, StorageFailed
-from minikafka.broker.log.recovery import Confirmed
+from minikafka.broker.log.files import StorageFailed
 from minikafka.broker.metadata.image import Image
-from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.raft.messages import UnknownRecord
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.broker.raft.records import MetadataRecord
-from minikafka.protocol.control import RegisterBroker
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 
-from ..in_process import SetClock, as_after_kill
+from ...support.controllers import VoterAdded, controller_of, creating, populated, started
+from ..in_process import as_after_kill
 from ..replica.unreliable_files import BROKEN, FULL, UnreliableFiles
-
-CONFIG = BrokerConfig()
-
-
-def controller_of(data_dir: Path, files: Files | None = None) -> Controller:
-    """The controller of a data directory, opened as after a crash."""
-    return Controller.open(files or Files(), str(data_dir), SetClock(), Random(1), Confirmed())
-
-
-async def started(data_dir: Path, files: Files | None = None) -> Controller:
-    """The same, when it is active."""
-    controller = controller_of(data_dir, files)
-    await controller.start()
-    await controller.wait_for_cluster()
-    return controller
-
-
-def creating(name: str, partitions: int = 1) -> Callable[[Image], CommandResult]:
-    """The command that creates a topic."""
-    return lambda image: create_topic(image, CONFIG, NewTopic(name, partitions), Random(name))
-
-
-async def populated(data_dir: Path, files: Files | None = None) -> Controller:
-    """A controller after some commands."""
-    controller = await started(data_dir, files)
-    registration = RegisterBroker(1, "", "", 0, "", 0, True)
-    await controller.submit(
-        lambda image: register_broker(image, CONFIG, registration, 1, BrokerState.UNFENCED)
-    )
-    await controller.submit(creating("a", 3))
-    await controller.submit(creating("b"))
-    await controller.submit(lambda image: delete_topic(image, image.topics["a"].topic_id))
-    await controller.submit(lambda image: reserve_producer_ids(image, 1))
-    return controller
 
 
 async def test_a_replay_gives_the_same_image(tmp_path: Path) -> None:
@@ -181,10 +139,6 @@ async def test_a_command_that_raises_fails_alone(tmp_path: Path) -> None:
     )
     assert isinstance(results[0], LookupError)
     assert "c" in controller.image.topics
-
-
-class VoterAdded(MetadataRecord):
-    """A record of a later release."""
 
 
 async def test_a_record_of_an_unknown_type_stops_the_start(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from minikafka.broker.metadata.records import BrokerState, TopicCreated
 from minikafka.broker.runtime.steps import ENTRIES_PER_STEP
 from minikafka.protocol.errors import ErrorCode
 
-from .test_controller import CONFIG, populated
+from ...support.controllers import CONFIG, populated
 
 
 @pytest.mark.parametrize("count", [100, 1000])

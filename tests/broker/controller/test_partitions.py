@@ -10,7 +10,7 @@ from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.protocol.api.describe_configs import ConfigResourceType
 from minikafka.protocol.api.incremental_alter_configs import AlterConfigOperation
 
-from ...golden import Scene, scenes
+from ...support.golden import Scene, scenes
 from .story import Story, play
 
 

@@ -6,10 +6,10 @@ from pathlib import Path
 from minikafka.broker.controller.producer_ids import PRODUCER_IDS_PER_BLOCK, ProducerIds
 from minikafka.protocol.errors import ErrorCode
 
+from ...support.controllers import controller_of
 from ..in_process import as_after_kill
 from ..replica.unreliable_files import FULL, UnreliableFiles
 from .members import Cluster, Member
-from .test_controller import controller_of
 
 
 async def test_ids_follow_each_other_within_a_block(tmp_path: Path) -> None:

@@ -29,9 +29,9 @@ from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.api.offset_fetch import OffsetFetchRequest, OffsetFetchRequestGroup
 from minikafka.protocol.api.share_group_describe import ShareGroupDescribeRequest
 
-from ...aged import EVENTS, TOPICS, History, age
-from ...parts import parts_of
-from ...waiting import until
+from ...support.aged import EVENTS, TOPICS, History, age
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import SetClock, as_after_kill, batch_of, decode_answer, fetch_request, serving
 
 STEP = 8

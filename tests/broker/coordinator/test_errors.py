@@ -19,8 +19,8 @@ from minikafka.protocol.codec import schema_of
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import BatchBuilder
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..handlers.group_member import JOIN
 from ..handlers.share_member import ShareMember
 from ..in_process import ServedNode, last_version, serving

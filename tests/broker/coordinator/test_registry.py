@@ -20,8 +20,8 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import ServedNode, batch_of, serving
 
 TOPIC = "__counters"

@@ -19,8 +19,8 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ..handlers.group_member import GROUP, RawMember, committed
 from ..in_process import ServedNode, SetClock, SteppedLoop, run_stepped, serving
 from ..replica.unreliable_files import FULL, UnreliableFiles

@@ -25,8 +25,8 @@ from minikafka.protocol.batch import HEADER_BYTES
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..handlers.group_member import GROUP, RawMember, committed
 from ..handlers.other_brokers import OTHER, change, register
 from ..in_process import ServedNode, SteppedLoop, as_after_kill, run_stepped, serving

@@ -8,7 +8,7 @@ from minikafka.broker.group.offsets import Change, CommittedOffset
 from minikafka.protocol.api.list_groups import ListGroupsRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..handlers.group_member import GROUP, RawMember
 from ..in_process import ServedNode
 

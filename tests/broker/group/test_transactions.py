@@ -1,7 +1,6 @@
 """Offsets that transactions commit: markers, reloads, expiration and deletion."""
 
 import asyncio
-import json
 from collections.abc import Sequence
 from functools import partial
 from itertools import islice
@@ -27,20 +26,18 @@ from minikafka.protocol.api.offset_fetch import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.kafka_offsets import EXPECTED, KAFKAS_OFFSETS
+from ...support.parts import parts_of
+from ...support.stores import compact_once
+from ...support.waiting import DEADLINE_MS, until
 from ..handlers.group_member import GROUP, RawMember
 from ..in_process import ServedNode, SetClock, serving
 from ..log.compacting import records_in
-from ..replica.test_transaction_compaction import compact_once
 from ..transactions import install
 
 DAY_MS = 24 * 3_600_000
 OUTSIDER = Identity("")
 ORDERS = ("orders", 0)
-KAFKAS_OFFSETS = Path(__file__).parents[2] / "kafka/transactional_offsets"
-EXPECTED = json.loads((KAFKAS_OFFSETS / "expected.json").read_text())
-"""The committed offsets and error codes that Apache Kafka returned."""
 PARTITIONS = len(EXPECTED["any"])
 
 

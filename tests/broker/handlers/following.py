@@ -19,7 +19,7 @@ from minikafka.broker.requests.forwarding import answer_forwarded
 from minikafka.protocol.control import Forward
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 
 

@@ -12,7 +12,7 @@ from minikafka.broker.controller.features import SUPPORTED_FEATURES
 from minikafka.broker.metadata.records import BrokerRegistered, BrokerState, PartitionChanged
 from minikafka.broker.raft.records import MetadataRecord
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 
 OTHER = 2

@@ -12,7 +12,7 @@ from minikafka.protocol.api.share_group_describe import ShareGroupDescribeReques
 from minikafka.protocol.api.share_group_heartbeat import ShareGroupHeartbeatRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 GROUP = "workers"
 LOADING = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NOT_COORDINATOR

@@ -11,7 +11,7 @@ from minikafka.protocol.api.alter_configs import (
 from minikafka.protocol.api.describe_configs import ConfigResourceType
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 
 TOPIC, BROKER = ConfigResourceType.TOPIC, ConfigResourceType.BROKER

@@ -9,7 +9,7 @@ from minikafka.protocol.api.api_versions import ApiVersionsRequest, ApiVersionsR
 from minikafka.protocol.codec import decode, encode
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode, correlation_id_of, frame_of
 from .other_brokers import OTHER, register
 

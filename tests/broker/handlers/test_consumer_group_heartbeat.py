@@ -37,8 +37,8 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.topic_partition import TopicPartition
 from minikafka.transport.connection import SOFTWARE_NAME
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import ServedNode, serving
 from .group_member import GROUP, Consumer, RawMember, committed
 

@@ -12,8 +12,8 @@ from minikafka.protocol.api.create_partitions import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS
 from ..in_process import ServedNode, batch_of, serving
 
 

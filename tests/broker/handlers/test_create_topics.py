@@ -15,7 +15,7 @@ from minikafka.protocol.api.create_topics import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode, batch_of, serving
 
 

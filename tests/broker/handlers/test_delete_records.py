@@ -15,7 +15,7 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import Buffer
 
-from ...waiting import DEADLINE_MS
+from ...support.waiting import DEADLINE_MS
 from ..in_process import LONG_WAIT_MS, ServedNode, as_after_kill, batch_of, fetch_request, serving
 
 

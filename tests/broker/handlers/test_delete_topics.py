@@ -13,8 +13,8 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ..in_process import ServedNode, as_after_kill, batch_of, serving
 from .group_member import GROUP, RawMember, committed
 from .other_brokers import OTHER, change, register

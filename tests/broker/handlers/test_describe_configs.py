@@ -15,34 +15,16 @@ from minikafka.protocol.api.describe_configs import (
     DescribeConfigsRequest,
     DescribeConfigsResource,
     DescribeConfigsResourceResult,
-    DescribeConfigsResult,
 )
 from minikafka.protocol.control_frame import CONTROL_LISTENER
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.addresses import format_address
 
+from ...support.config_requests import described
 from ..in_process import ServedNode, serving
 
 TOPIC, BROKER = ConfigResourceType.TOPIC, ConfigResourceType.BROKER
 DEFAULT = ConfigSource.DEFAULT_CONFIG
-
-
-async def described(
-    node: ServedNode,
-    kind: int,
-    name: str,
-    *keys: str,
-    version: int = 4,
-    **options: Any,
-) -> DescribeConfigsResult:
-    """Return the result for one resource."""
-    resource = DescribeConfigsResource(
-        resource_type=kind, resource_name=name, configuration_keys=list(keys) or None
-    )
-    request = DescribeConfigsRequest(resources=[resource], **options)
-    (answer,) = (await node.call(request, version)).results
-    assert (answer.resource_type, answer.resource_name) == (kind, name)
-    return answer
 
 
 async def one(

@@ -17,7 +17,7 @@ from minikafka.protocol.api.describe_quorum import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.topic_names import METADATA_TOPIC
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode, SetClock
 from .following import follow
 

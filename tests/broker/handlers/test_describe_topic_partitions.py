@@ -9,7 +9,7 @@ from minikafka.protocol.api.describe_topic_partitions import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 from .other_brokers import OTHER, change
 

@@ -3,7 +3,7 @@
 from minikafka.protocol.api.describe_transactions import DescribeTransactionsRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 from ..transaction.raw_producer import PRODUCER, RawProducer
 

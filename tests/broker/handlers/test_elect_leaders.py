@@ -11,7 +11,7 @@ from minikafka.protocol.api.elect_leaders import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 from .other_brokers import OTHER, change, register
 

@@ -14,8 +14,8 @@ from minikafka.protocol.api.fetch import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate_batches
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ..in_process import (
     LONG_WAIT_MS,
     RawClient,

@@ -18,8 +18,8 @@ from minikafka.protocol.api.fetch import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ..in_process import LONG_WAIT_MS, RawClient, ServedNode, batch_of, records_of, serving
 
 BATCH_BYTES = len(batch_of())

@@ -13,7 +13,7 @@ from minikafka.protocol.api.find_coordinator import (
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 from .following import follow
 from .other_brokers import OTHER, OTHER_ADDRESS, change, register

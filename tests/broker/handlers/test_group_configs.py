@@ -10,11 +10,10 @@ from minikafka.protocol.api.incremental_alter_configs import AlterConfigOperatio
 from minikafka.protocol.api.list_config_resources import ListConfigResourcesRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.config_requests import altered, described, resource_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode, serving
 from .other_brokers import OTHER, register
-from .test_describe_configs import described
-from .test_incremental_alter_configs import altered, resource_of
 
 GROUP = ConfigResourceType.GROUP
 LIMIT, RESET = "share.delivery.count.limit", "share.auto.offset.reset"

@@ -17,40 +17,19 @@ from minikafka.protocol.api.create_partitions import (
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.describe_configs import ConfigResourceType
 from minikafka.protocol.api.incremental_alter_configs import (
-    AlterableConfig,
     AlterConfigOperation,
-    AlterConfigsResource,
     AlterConfigsResourceResponse,
-    IncrementalAlterConfigsRequest,
 )
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS
+from ...support.config_requests import altered, resource_of
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS
 from ..in_process import ServedNode, as_after_kill, batch_of, produce_request, serving
 from .other_brokers import OTHER, change, register
 
 TOPIC, BROKER = ConfigResourceType.TOPIC, ConfigResourceType.BROKER
-
-
-def resource_of(
-    kind: int, name: str, option: str, value: str | None, operation: int = AlterConfigOperation.SET
-) -> AlterConfigsResource:
-    """Build one change of one resource."""
-    change = AlterableConfig(name=option, config_operation=operation, value=value)
-    return AlterConfigsResource(resource_type=kind, resource_name=name, configs=[change])
-
-
-async def altered(
-    node: ServedNode,
-    *resources: AlterConfigsResource,
-    validate_only: bool = False,
-    version: int = 1,
-) -> list[AlterConfigsResourceResponse]:
-    """Return the result for each resource."""
-    request = IncrementalAlterConfigsRequest(resources=list(resources), validate_only=validate_only)
-    return (await node.call(request, version)).responses
 
 
 @pytest.mark.parametrize("version", [0, 1])

@@ -8,7 +8,7 @@ from minikafka.broker.controller.producer_ids import PRODUCER_IDS_PER_BLOCK
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode, as_after_kill, serving
 from .other_brokers import OTHER, register
 

@@ -12,8 +12,8 @@ from minikafka.protocol.consumer_protocol import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import ServedNode
 from .group_member import GROUP, RawMember
 

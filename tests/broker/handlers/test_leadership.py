@@ -28,8 +28,8 @@ from minikafka.protocol.api.offset_for_leader_epoch import (
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ..in_process import (
     LONG_WAIT_MS,
     RawClient,

@@ -7,8 +7,8 @@ import pytest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest, LeaveGroupRequestMember
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import ServedNode
 from .group_member import GROUP, RawMember
 

@@ -19,7 +19,7 @@ from minikafka.protocol.compression import CompressionType
 from minikafka.protocol.crc32c import crc32c
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import Rebooted, ServedNode, as_after_kill, batch_of, serving
 
 LATEST, EARLIEST, MAX, EARLIEST_LOCAL, TIERED, PENDING_UPLOAD = -1, -2, -3, -4, -5, -6

@@ -7,7 +7,7 @@ import pytest
 from minikafka.protocol.api.list_transactions import ListTransactionsRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 from ..transaction.raw_producer import RawProducer
 

@@ -13,8 +13,8 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ..in_process import ServedNode, batch_of, serving
 from .following import follow
 from .other_brokers import OTHER, OTHER_ADDRESS, change, register

@@ -8,7 +8,7 @@ import pytest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode, as_after_kill, serving
 from .group_member import GROUP, RawMember, committed
 

@@ -18,7 +18,7 @@ from minikafka.protocol.crc32c import crc32c
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import Record, crc_matches, iterate_batches, read_header
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import (
     ServedNode,
     SetClock,

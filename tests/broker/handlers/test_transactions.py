@@ -1,7 +1,6 @@
 """Fetch and ListOffsets for a partition with transactions that Apache Kafka wrote."""
 
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -20,33 +19,12 @@ from minikafka.protocol.api.list_offsets import (
 )
 from minikafka.protocol.records import iterate, iterate_batches, read_header
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import LONG_WAIT_MS, ServedNode, as_after_kill, batch_of, fetch_request, serving
-from ..transactions import EXPECTED, TOPIC, install, marker_batch, stage, transactional_batch
+from ..transactions import EXPECTED, TOPIC, marker_batch, stage, transactional_batch
+from .kafka_partition import END_OFFSET, STABLE_OFFSET, kafka_partition, serving_transactions
 
 LEVELS = {"read_uncommitted": 0, "read_committed": READ_COMMITTED}
-STABLE_OFFSET = EXPECTED["read_committed"]["end_offset"]
-END_OFFSET = EXPECTED["read_uncommitted"]["end_offset"]
-
-
-async def kafka_partition(data_dir: Path) -> Path:
-    """Create a data directory with the partition."""
-    async with serving(data_dir) as node:
-        await node.create(TOPIC)
-    return install(data_dir)
-
-
-@asynccontextmanager
-async def serving_transactions(data_dir: Path) -> AsyncIterator[ServedNode]:
-    """Run a node with the partition."""
-    await kafka_partition(data_dir)
-    async with serving(data_dir) as node:
-        yield node
-
-
-async def fetch(node: ServedNode, offset: int, **options: Any) -> FetchResponsePartition:
-    """Fetch committed records."""
-    return await node.fetch(TOPIC, offset, isolation_level=READ_COMMITTED, **options)
 
 
 def values(answer: FetchResponsePartition, offset: int = 0) -> list[tuple[int, str]]:

@@ -22,8 +22,8 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 from minikafka.protocol.primitives import ZERO_UUID
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import ServedNode
 from ..transaction.raw_producer import RawProducer
 from .group_member import GROUP, Consumer, RawMember, committed

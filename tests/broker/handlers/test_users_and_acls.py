@@ -7,17 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import Acl, AclFilter, AdminClient
-from minikafka.broker.config.broker import STANDARD_AUTHORIZER
+from minikafka import AclFilter, AdminClient
 from minikafka.broker.controller import acls
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.cli import main
 from minikafka.protocol.api.alter_user_scram_credentials import (
-    AlterUserScramCredentialsRequest,
     ScramCredentialDeletion,
-    ScramCredentialUpsertion,
 )
-from minikafka.protocol.api.create_acls import CreateAclsRequest, CreateAclsRequestCreation
+from minikafka.protocol.api.create_acls import CreateAclsRequest
 from minikafka.protocol.api.delete_acls import DeleteAclsRequest, DeleteAclsRequestFilter
 from minikafka.protocol.api.describe_acls import DescribeAclsRequest
 from minikafka.protocol.api.describe_user_scram_credentials import (
@@ -28,38 +25,13 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.scram import credential_of, salt_password
 from minikafka.transport.addresses import format_address
 
-from ...parts import parts_of
+from ...support.acl_requests import READ, WITH_ACLS, altering, creating, upsertion
+from ...support.parts import parts_of
 from ..clusters import Cluster
 from ..in_process import ServedNode, serving
 from ..network.peer import Peer
 
-WITH_ACLS = {"authorizer_class_name": STANDARD_AUTHORIZER, "super_users": "User:ANONYMOUS"}
-READ = Acl("User:alice", "read", "topic", "salaries")
 EVERY_ACL = AclFilter().message_fields()
-
-
-def upsertion(name: str, mechanism: int = 1, iterations: int = 4096) -> ScramCredentialUpsertion:
-    return ScramCredentialUpsertion(
-        name=name, mechanism=mechanism, iterations=iterations, salt=b"s", salted_password=b"secret"
-    )
-
-
-def altering(*changes) -> AlterUserScramCredentialsRequest:
-    return AlterUserScramCredentialsRequest(
-        deletions=[each for each in changes if isinstance(each, ScramCredentialDeletion)],
-        upsertions=[each for each in changes if isinstance(each, ScramCredentialUpsertion)],
-    )
-
-
-def creating(*created: Acl) -> CreateAclsRequest:
-    return CreateAclsRequest(
-        creations=[
-            CreateAclsRequestCreation(
-                **each.resource_fields("resource_pattern_type"), **each.entry_fields()
-            )
-            for each in created
-        ]
-    )
 
 
 CHECKED = altering(

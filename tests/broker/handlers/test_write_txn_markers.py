@@ -12,11 +12,11 @@ from minikafka.protocol.api.write_txn_markers import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import until
+from ...support.waiting import until
 from ..in_process import ServedNode, serving
 from ..replica.unreliable_files import UnreliableFiles
 from ..transactions import TOPIC
-from .test_transactions import END_OFFSET, STABLE_OFFSET, fetch, serving_transactions
+from .kafka_partition import END_OFFSET, STABLE_OFFSET, fetch, serving_transactions
 
 OPEN = 2
 """The producer with an open transaction."""

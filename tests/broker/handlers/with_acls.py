@@ -13,7 +13,7 @@ from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.create_acls import CreateAclsRequest, CreateAclsRequestCreation
 from minikafka.protocol.api.delete_acls import DeleteAclsRequest, DeleteAclsRequestFilter
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import RawClient, ServedNode, serving
 
 WITH_ACLS = {"authorizer_class_name": STANDARD_AUTHORIZER, "super_users": "User:ANONYMOUS"}

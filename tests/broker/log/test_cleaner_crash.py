@@ -1,50 +1,22 @@
 """Crashes during a compaction, after each change of the directory: the log is always valid."""
 
 import shutil
-from collections.abc import Sequence
 from itertools import combinations, pairwise
 from pathlib import Path
 
 import pytest
 
-from minikafka.broker.log.files import CorruptLog, File, Files
+from minikafka.broker.log.files import CorruptLog, Files
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.recovery import complete_swaps
 from minikafka.broker.log.steps import run_through
 
+from ...support.recording_files import Recording
 from .appending import PromptFiles
 from .compacting import append_pairs, compact, newest_values, records_in, round_of
 
 OPTIONS = LogOptions(segment_bytes=400, index_interval_bytes=100)
 RECORDS = 12
-
-
-class Recording(PromptFiles):
-    """Copies the directory before each rename, removal and flush."""
-
-    def __init__(self, directory: Path, copies: Path) -> None:
-        super().__init__()
-        self.directory = directory
-        self.copies = copies
-        self.states: list[Path] = []
-
-    def copy(self) -> None:
-        """Copy the files that a `kill -9` at this moment would leave."""
-        state = self.copies / f"{len(self.states)}"
-        shutil.copytree(self.directory, state)
-        self.states.append(state)
-
-    def rename(self, source: str, target: str) -> None:
-        self.copy()
-        super().rename(source, target)
-
-    def unlink(self, path: str) -> None:
-        self.copy()
-        super().unlink(path)
-
-    def flush_now(self, files: Sequence[File | str]) -> None:
-        self.copy()
-        super().flush_now(files)
 
 
 def fill(files: Files, directory: Path) -> Log:

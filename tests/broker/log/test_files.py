@@ -25,7 +25,7 @@ from minikafka.broker.log.files import (
     sync_calls,
 )
 
-from ...waiting import DEADLINE_MS
+from ...support.waiting import DEADLINE_MS
 
 
 @pytest.fixture

@@ -11,9 +11,9 @@ from minikafka.broker.log.scan import MAX_OFFSET, NO_GAPS, SECTOR_BYTES, Expecta
 from minikafka.protocol.batch import HEADER_BYTES, read_header
 from minikafka.protocol.records import Record, build_batch
 
-from ... import effort
 from ...sim.disk import SimulatedDisk
 from ...sim.files import SimulatedFiles
+from ...support import effort
 
 COUNTS = (1, 2, 1, 1, 4, 1)
 """The number of records in each batch. Small powers of two let one bit move it by whole batches."""

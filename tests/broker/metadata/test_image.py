@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.broker.metadata.image import BrokerImage, Image, PartitionImage
+from minikafka.broker.metadata.image import BrokerImage, PartitionImage
 from minikafka.broker.metadata.records import (
     BrokerChanged,
     BrokerConfigsChanged,
@@ -10,43 +10,18 @@ from minikafka.broker.metadata.records import (
     BrokerState,
     BrokerUnregistered,
     PartitionChanged,
-    PartitionCreated,
     ProducerIdsReserved,
     TopicConfigsChanged,
-    TopicCreated,
     TopicDeleted,
 )
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.broker.raft.records import (
-    ClusterCreated,
     ControllerElected,
     MetadataRecord,
     VoterPinned,
 )
 
-ORDERS = b"\x01" * 16
-CREATED: list[MetadataRecord] = [
-    ClusterCreated(cluster_id="c", broker_id=1),
-    BrokerRegistered(broker_id=1, epoch=1),
-    TopicCreated(topic_id=ORDERS, name="orders", configs={"a": "b"}),
-    PartitionCreated(
-        topic_id=ORDERS,
-        index=0,
-        replicas=(1,),
-        isr=(1,),
-        leader=1,
-        leader_epoch=0,
-        partition_epoch=0,
-    ),
-]
-
-
-def image_of(*records: MetadataRecord) -> Image:
-    """The sum of the records."""
-    image = Image()
-    for record in records:
-        image.apply(record)
-    return image
+from ...support.images import CREATED, ORDERS, image_of
 
 
 def test_the_image_is_the_result_of_all_records() -> None:

@@ -13,7 +13,7 @@ from minikafka.protocol.api.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,
 )
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..clusters import Cluster
 
 STATIC = BrokerConfig(node_id=1, log_segment_bytes=1000)

@@ -13,7 +13,7 @@ from minikafka.protocol.api.offset_commit import (
     OffsetCommitRequestTopic,
 )
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 from ..in_process import ServedNode
 from ..share.member import Queue
 

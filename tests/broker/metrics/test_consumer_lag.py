@@ -10,8 +10,8 @@ from minikafka.protocol.records import iterate, read_header
 from minikafka.protocol.rewrite import rewrite
 from minikafka.transport.addresses import format_address
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..clusters import Cluster
 from ..in_process import ServedNode, SetClock, batch_of, serving
 from .pages import commit, samples_of

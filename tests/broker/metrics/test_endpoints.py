@@ -13,9 +13,9 @@ from minikafka.broker.node.parts import NodeError
 from minikafka.testing.ports import ReservedPorts
 from minikafka.transport.addresses import format_address
 
-from ...agreement import Cluster
-from ...parts import parts_of
-from ...waiting import DEADLINE_S
+from ...support.agreement import Cluster
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_S
 from ..in_process import busy_port, serving
 from .pages import Samples, get
 

@@ -7,7 +7,7 @@ from minikafka.broker.metrics import other_leaders
 from minikafka.protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE, RENEW
 from minikafka.transport.addresses import format_address
 
-from ...waiting import until
+from ...support.waiting import until
 from ..clusters import Cluster
 from ..in_process import SetClock, batch_of, serving
 from ..share.member import FEW, Queue

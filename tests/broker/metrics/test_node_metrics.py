@@ -9,7 +9,7 @@ from minikafka.broker.metrics import families, node_metrics
 from minikafka.broker.metrics.node_metrics import EventLoopLoad
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic
 
-from ...certificates import identity
+from ...support.certificates import identity
 from ..handlers.with_acls import with_acls
 from ..in_process import batch_of, produce_request, serving
 from .pages import commit, samples_of, use_share_group

@@ -7,7 +7,7 @@ from minikafka.broker.metrics import other_leaders
 from minikafka.broker.metrics.other_leaders import OtherLeaders
 from minikafka.broker.replica import deleting
 
-from ...waiting import until
+from ...support.waiting import until
 from ..in_process import batch_of, serving
 
 ORDERS = ("orders", 0)

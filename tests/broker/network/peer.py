@@ -8,8 +8,8 @@ from minikafka.broker.metadata.records import ProducerIdsReserved
 from minikafka.protocol.control import ANSWERS, NODE_ANSWERS, DescribeSegments, Segments
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode, payload_size
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_S
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_S
 from ..in_process import Connection, ServedNode
 
 

@@ -13,19 +13,14 @@ import pytest_asyncio
 from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.config.options import ConfigError
 from minikafka.broker.node.node import Node
-from minikafka.broker.raft.messages import EpochAndOffset, RaftFetchRequest, ReplicaKey, VoteRequest
 from minikafka.broker.security.control_access import FAILURE_DELAY_S
 from minikafka.protocol.control import (
-    AutoCreateTopics,
     Challenge,
     Events,
-    Forward,
-    Heartbeat,
     Hello,
     Proof,
     ReadEvents,
     Refused,
-    RegisterBroker,
     Voters,
     WhoVotes,
 )
@@ -38,24 +33,12 @@ from minikafka.protocol.node_proof import (
     Handshake,
 )
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..controller.quorum_cluster import cluster
 from ..in_process import ServedNode, serving
+from .node_requests import NONCE, SECRET, WRITING
 from .peer import Peer
-
-SECRET = b"correct horse battery staple"
-NONCE = bytes(range(NONCE_BYTES))
-END = EpochAndOffset(9, 9)
-WRITING = [
-    WhoVotes(),
-    RegisterBroker(2, "i", "h", 1, "h", 2, is_lossless=True),
-    Heartbeat(1, 2, 3, wants_to_leave=True),
-    AutoCreateTopics(("orders",)),
-    Forward(19, 7, "c", "h", b""),
-    VoteRequest(9, ReplicaKey(2, "d"), END, is_pre_vote=False),
-    RaftFetchRequest(9, ReplicaKey(2, "d"), END, 0),
-]
 
 
 @pytest_asyncio.fixture

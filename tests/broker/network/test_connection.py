@@ -53,9 +53,9 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.schema import schema_of
 from minikafka.transport.framing import SHARED_BUFFER_BYTES
 
-from ... import effort
-from ...parts import parts_of
-from ...waiting import until
+from ...support import effort
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import (
     LONG_WAIT_MS,
     RawClient,

@@ -31,8 +31,8 @@ from minikafka.protocol.control import (
 )
 from minikafka.protocol.control_frame import MAX_REQUEST_BYTES, SIZE
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import ServedNode, SteppedLoop, batch_of, busy_port, run_stepped, serving
 from .peer import Peer, happen
 

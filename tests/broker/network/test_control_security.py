@@ -4,14 +4,13 @@ import asyncio
 import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from pathlib import Path
 from random import Random
 from typing import Any
 
 import pytest
 
-from minikafka import Acl, AclFilter, AdminClient, Cluster, KafkaError, NewTopic
-from minikafka.broker.config.broker import NODE_USER, STANDARD_AUTHORIZER
+from minikafka import Acl, AclFilter, Cluster, KafkaError, NewTopic
+from minikafka.broker.config.broker import NODE_USER
 from minikafka.broker.network import control_port
 from minikafka.broker.raft.link import RESPONSES, Link, WrongPeer
 from minikafka.broker.security import control_security
@@ -39,11 +38,12 @@ from minikafka.transport.control_connection import ControlConnection
 from minikafka.transport.errors import WrongCredentials
 from minikafka.transport.login import Login
 
-from ...certificates import HOST, authority_pem, identity
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.certificates import HOST, authority_pem, identity
+from ...support.listeners import ACLS, CERTIFICATES, admin_of, listeners, sasl_ssl, secret_file
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ..security.secured import MECHANISMS, PASSWORD, USER, SecuredNode, client_context, secured
-from .test_cluster_secret import NONCE, SECRET, WRITING
+from .node_requests import NONCE, SECRET, WRITING
 
 DENIED, UNAUTHENTICATED = "CLUSTER_AUTHORIZATION_FAILED", "SASL_AUTHENTICATION_FAILED"
 OF_CLUSTER = [
@@ -54,27 +54,6 @@ OF_CLUSTER = [
     CheckStorage(),
 ]
 OF_TOPIC = [DescribeSegments("orders", 0), WatchPartition("orders", 0)]
-ACLS = {"authorizer.class.name": STANDARD_AUTHORIZER, "super.users": f"User:{USER}"}
-CERTIFICATES = {"ssl.client.auth": "required", "ssl.principal.mapping.rules": "RULE:.+/peer/"}
-
-
-def listeners(*names: str) -> dict[str, str]:
-    """The options for these listeners; the control port has the security of the first."""
-    return {
-        "listeners": ",".join(f"{name}://{HOST}:0" for name in names),
-        "inter.broker.listener.name": names[0],
-    }
-
-
-def secret_file(directory: Path, secret: bytes = SECRET) -> dict[str, str]:
-    path = directory / f"secret-{secret.hex()}"
-    path.write_bytes(secret)
-    path.chmod(0o600)
-    return {"cluster.secret.file": str(path)}
-
-
-def sasl_ssl(user: str = USER, password: str = PASSWORD, mechanism: str = "PLAIN") -> Connector:
-    return Connector(client_context(), Login(mechanism, user, password))
 
 
 @asynccontextmanager
@@ -98,11 +77,6 @@ async def errors(node: SecuredNode, connector: Connector, requests: list[Any]) -
         async with control(node, connector) as connection:
             found.add(getattr(await ask(node, connection, request), "error", ""))
     return found
-
-
-def admin_of(node: SecuredNode, listener: str, connector: Connector) -> AdminClient:
-    address = "{}:{}".format(*node.node.ports.clients[listener])
-    return AdminClient(bootstrap_servers=address, connector=connector)
 
 
 async def is_node(node: SecuredNode, connector: Connector, secret: bytes | None = None) -> bool:

@@ -10,7 +10,7 @@ from minikafka.broker.log.files import CorruptLog, StorageError
 from minikafka.broker.network.control_port import describe_segments
 from minikafka.protocol.control import DescribeSegments, Refused
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode, batch_of, serving
 from .peer import Peer
 

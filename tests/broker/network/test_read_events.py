@@ -7,7 +7,7 @@ from minikafka.broker.metadata.image import Image
 from minikafka.broker.metadata.records import decode
 from minikafka.protocol.control import MAX_ELEMENTS, MAX_EVENT_BYTES, Events, ReadEvents, Refused
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 from .peer import Peer, happen
 

@@ -15,8 +15,8 @@ from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.fetch import FetchRequest
 from minikafka.protocol.api.produce import ProduceRequest
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import (
     LONG_WAIT_MS,
     RawClient,

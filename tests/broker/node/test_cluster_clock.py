@@ -7,8 +7,8 @@ from minikafka.broker.node.cluster_clock import MAX_SILENCE_S, ClusterClock
 from minikafka.broker.runtime.process import ExpirationClock
 from minikafka.protocol.records import iterate, iterate_batches
 
-from ...parts import parts_of
 from ...sim.three_nodes import ThreeNodes
+from ...support.parts import parts_of
 from ..in_process import SetClock
 
 DAY_MS = 86_400_000

@@ -18,7 +18,7 @@ from minikafka.broker.node.cluster_member import BrokerIdTaken, BrokerSession
 from minikafka.protocol.control import Heartbeat, Refused, RegisterBroker, Registered
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import DEADLINE_S, until
+from ...support.waiting import DEADLINE_S, until
 from ..controller.members import VOTERS, Cluster, Member
 
 CONFIG = BrokerConfig(

@@ -25,12 +25,11 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_S, block_until, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_S, block_until, until
 from ..clusters import Cluster
-from ..in_process import batch_of, fetch_request, records_of, serving
+from ..in_process import batch_of, fetch_request, listing, records_of, serving
 from ..replica.unreliable_files import BROKEN, UnreliableFiles
-from .test_node import listing
 
 
 @pytest.fixture(scope="module")

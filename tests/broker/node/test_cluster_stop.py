@@ -7,7 +7,7 @@ import pytest
 from minikafka.broker.node import cluster_member
 from minikafka.protocol.api.create_topics import CreateTopicsRequest, CreateTopicsRequestTopic
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 from ..clusters import Cluster
 
 

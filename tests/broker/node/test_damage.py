@@ -5,31 +5,18 @@ from random import Random
 
 import pytest
 
-from minikafka import ConfigChange, ConfigResource, Consumer, NewTopic, ShareConsumer
+from minikafka import ConfigChange, ConfigResource, NewTopic, ShareConsumer
 from minikafka.protocol.api.fetch import ANY_REPLICA_ID, FetchResponse, ReplicaState
 from minikafka.protocol.api.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import Connector
 
-from ...parts import parts_of
+from ...damage.repairs import BASE_OFFSET_BIT, FIRST_LOG, VALUE_BIT, is_repaired, read_keys
 from ...sim.disk import SimulatedDisk
 from ...sim.files import SimulatedFiles
 from ...sim.three_nodes import ThreeNodes
+from ...support.parts import parts_of
 from ..in_process import fetch_request
-
-FIRST_LOG = f"/srv/minikafka/orders-0/{0:020d}.log"
-VALUE_BIT, BASE_OFFSET_BIT = 70 * 8, 7 * 8
-
-
-def is_repaired(nodes: ThreeNodes, node_id: int) -> bool:
-    return parts_of(nodes.machine(node_id).node).replicas.faults.repaired_replicas > 0
-
-
-async def read_keys(nodes: ThreeNodes, count: int, first: int = 0) -> list[int]:
-    async with Consumer(bootstrap_servers=nodes.bootstrap, random=Random(1)) as consumer:
-        consumer.assign([("orders", 0)])
-        consumer.seek(("orders", 0), first)
-        return [int((await consumer.getone()).key) for _ in range(count)]
 
 
 def test_a_new_disk_never_copies_a_hole() -> None:

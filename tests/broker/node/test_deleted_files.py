@@ -13,9 +13,9 @@ from minikafka import NewTopic
 from minikafka.broker.log.files import Files, StorageFailed, SystemCalls
 from minikafka.protocol.records import Record, build_batch
 
-from ...parts import parts_of
 from ...sim.three_nodes import ThreeNodes
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import serving
 
 CHECKPOINT_S = 5.0

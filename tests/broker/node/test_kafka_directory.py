@@ -10,7 +10,8 @@ from minikafka.broker.raft.peers import ForeignDirectory
 from minikafka.protocol.batch import CONTROL_BIT, CRC_END
 from minikafka.testing.broker import Broker
 
-JAVA_COMMENT = "#\n#Fri Dec 25 20:47:14 UTC 2026\n"
+from ...support.kafka_files import JAVA_COMMENT
+
 IDS = "node.id=1\ndirectory.id=7y4UKxvIpnARH6DqABhnwg\ncluster.id=bWluaWthZmthLXRlc3RzIQ\n"
 
 

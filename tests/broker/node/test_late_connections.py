@@ -9,7 +9,7 @@ from minikafka.hosting.page_server import PageServer
 from minikafka.protocol.control import WhoVotes
 from minikafka.protocol.control_frame import encode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import batch_of, frame_of, produce_request, serving
 
 

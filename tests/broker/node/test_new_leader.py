@@ -14,8 +14,8 @@ from minikafka.protocol.api.share_acknowledge import ACCEPT
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.addresses import format_address
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..clusters import Cluster
 from ..handlers.share_member import ShareMember, describe_offsets
 from ..in_process import LONG_WAIT_MS, RawClient, batch_of, produce_request

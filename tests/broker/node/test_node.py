@@ -26,9 +26,9 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.broker import Broker
 
-from ...parts import parts_of
-from ...waiting import until
-from ..controller.test_controller import VoterAdded
+from ...support.controllers import VoterAdded
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import (
     RawClient,
     as_after_kill,

@@ -14,7 +14,7 @@ from minikafka.broker.log.last_run import LAST_RUN
 from minikafka.broker.replica import deleting
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..in_process import as_after_kill, batch_of, listing, serving
 from ..transactions import EXPECTED, TOPIC, check_transactions, install
 

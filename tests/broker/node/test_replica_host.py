@@ -34,8 +34,8 @@ from minikafka.protocol.api.offset_for_leader_epoch import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ..handlers.other_brokers import change, changed, commit, register
 from ..in_process import Rebooted, as_after_kill, batch_of, listing, serving
 from ..replica.unreliable_files import BROKEN, FULL, UnreliableFiles

@@ -10,10 +10,10 @@ from minikafka.protocol.api.init_producer_id import InitProducerIdRequest, InitP
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import Connector
 
-from ...parts import parts_of
 from ...sim.cluster import CLIENT_PORT
 from ...sim.machine import Machine
 from ...sim.three_nodes import ThreeNodes
+from ...support.parts import parts_of
 
 SLOW_FLUSH_S = 4.0
 """Longer than every time limit of Raft. An append to the metadata log takes three flushes."""

@@ -15,8 +15,8 @@ from minikafka.protocol.api.write_txn_markers import (
     WriteTxnMarkersResponse,
 )
 
+from ...support.waiting import until
 from ...transport.scripted_broker import API_VERSIONS, HANG_UP, SILENCE, ScriptedBroker
-from ...waiting import until
 
 ADD_PARTITIONS, WRITE_MARKERS = 24, 27
 

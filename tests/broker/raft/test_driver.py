@@ -20,7 +20,7 @@ from minikafka.broker.raft.raft import Raft
 from minikafka.protocol.control import Done, Heartbeat, Refused
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import until
+from ...support.waiting import until
 from ..controller.quorum_cluster import (
     ControllerNode,
     Nodes,

@@ -34,7 +34,7 @@ from minikafka.protocol.control import (
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode
 from minikafka.transport.connector import Connector
 
-from ...waiting import DEADLINE_MS
+from ...support.waiting import DEADLINE_MS
 from ..in_process import SteppedLoop, run_stepped
 
 VOTERS = Voters(2, (VoterAddress(1, "h", 1), VoterAddress(2, "h", 2)))

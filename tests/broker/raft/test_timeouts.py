@@ -4,7 +4,7 @@ from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.raft.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from minikafka.cli.node.kafka_properties import to_options
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..clusters import Cluster
 
 

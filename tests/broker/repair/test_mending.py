@@ -25,7 +25,7 @@ from minikafka.protocol.markers import Marker, build_marker
 from ...sim.crash import Way, crash
 from ...sim.disk import SimulatedDisk
 from ...sim.files import SimulatedFiles
-from .test_decisions import DIRECTORY, PATH, batch, batches, damaged_log, source
+from .damaged_logs import DIRECTORY, PATH, batch, batches, damaged_log, source
 
 FIVE = batches("11111")
 

@@ -10,7 +10,7 @@ from minikafka.broker.repair.copies import LEADER, LOADED
 from minikafka.broker.repair.metadata import MetadataRepair, NoSourceInCluster
 from minikafka.protocol.control import Refused
 
-from .test_decisions import PATH, batches, damaged_log, source
+from .damaged_logs import PATH, batches, damaged_log, source
 
 
 def voter_beside(*others) -> mock.Mock:

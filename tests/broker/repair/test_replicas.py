@@ -18,7 +18,7 @@ from minikafka.protocol.control import Batches
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import NO_EPOCH
 
-from .test_decisions import PATH, batches, damaged_log, source, starts_at
+from .damaged_logs import PATH, batches, damaged_log, source, starts_at
 
 NAME = "orders", 0
 ROW = Confirmed(3, cleaned_offset=3, gaps=NO_GAPS, fingerprints=((0, 11), (2, 22)))

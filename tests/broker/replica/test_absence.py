@@ -13,10 +13,10 @@ from minikafka.broker.runtime.process import ExpirationClock
 from minikafka.protocol.api.fetch import SnapshotId
 from minikafka.protocol.markers import Marker
 
+from ...support.stores import committed
 from ..in_process import batch_of
 from ..log.compacting import records_in
 from .replica_world import MAX_LAG_MS, WALL_MS, World
-from .test_transaction_compaction import committed
 
 RETENTION_MS = 1_000
 WAIT_MS = 50_000

@@ -22,14 +22,14 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.batch import HEADER_BYTES
 from minikafka.protocol.errors import ErrorCode
 
-from ... import effort
-from ...parts import parts_of
 from ...sim.crash import Way, crash
 from ...sim.damage import damage_file, damages_of
 from ...sim.disk import SimulatedDisk
 from ...sim.files import SimulatedFiles
 from ...sim.log_run import DATA_DIR, IDENTITY, NOW_MS, elect, finish
-from ...waiting import until
+from ...support import effort
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import SetClock, batch_of, serving
 from ..log.appending import append
 from ..transactions import check_transactions, marker_batch, stage, transactional_batch

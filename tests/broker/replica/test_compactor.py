@@ -19,8 +19,8 @@ from minikafka.protocol.api.list_offsets import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import BatchBuilder, Record, iterate_batches, read_header
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ..in_process import (
     ServedNode,
     SetClock,

@@ -11,8 +11,8 @@ from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import NetworkException
 from minikafka.transport.connector import Connector
 
-from ...parts import parts_of
 from ...sim.three_nodes import ThreeNodes
+from ...support.parts import parts_of
 
 LAG_S = 2
 

@@ -26,8 +26,8 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
 from minikafka.transport.addresses import format_address
 
-from ...parts import parts_of
-from ...waiting import DEADLINE_S, until
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_S, until
 from ..in_process import ServedNode, SetClock, batch_of, serving
 from .unreliable_files import FULL
 

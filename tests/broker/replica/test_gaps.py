@@ -6,7 +6,7 @@ from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.replica.following import UnsoundBatch
 from minikafka.protocol.api.fetch import SnapshotId
 
-from ...damage.test_tears import flipped
+from ...damage.steps import flipped
 from .replica_world import World
 
 

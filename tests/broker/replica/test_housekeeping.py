@@ -11,8 +11,8 @@ from minikafka.broker.log.files import File, Files, StorageFailed
 from minikafka.broker.replica.deleting import delete_records
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import (
     ServedNode,
     SetClock,

@@ -13,7 +13,7 @@ from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.replica.in_sync import InSync, IsrProposal
 from minikafka.protocol.errors import ErrorCode
 
-from ...golden import Scene, scenes
+from ...support.golden import Scene, scenes
 
 START_MS = 1_000_000
 MAX_LAG_MS = 10_000

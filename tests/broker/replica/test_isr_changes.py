@@ -16,7 +16,7 @@ from minikafka.protocol.control import (
     Refused,
 )
 
-from ...waiting import until
+from ...support.waiting import until
 from .replica_world import TOPIC_ID, World
 
 LEADER_EPOCH = 0

@@ -10,7 +10,7 @@ from minikafka.broker.replica.store import PartitionStore
 from minikafka.protocol.batch import _HEADER, read_header
 
 from ...damage.ledger import batches_from
-from ...damage.test_tears import flipped
+from ...damage.steps import flipped
 from .replica_world import WALL_MS, World
 
 

@@ -16,7 +16,7 @@ from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.partition import AppendResult, Partition
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import until
+from ...support.waiting import until
 from ..in_process import SteppedLoop, batch_of, run_stepped
 from .unreliable_files import BROKEN, FULL, SHORTAGE, UnreliableFiles, open_partition
 

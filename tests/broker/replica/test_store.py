@@ -11,32 +11,20 @@ from minikafka.broker.log import checkpoints
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.deletion import MAX_NAME_BYTES
 from minikafka.broker.log.files import CorruptLog, DiskFull, File, Files, StorageError
-from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.snapshots import KEPT_SNAPSHOTS
 from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
-from minikafka.broker.runtime.process import WallClock
 from minikafka.protocol.errors import ErrorCode
 
+from ...support.stores import close, store_of
 from ..in_process import SetClock, as_after_kill, batch_of
-from ..log.appending import PromptFiles
 
 ORDERS = PartitionIdentity("orders", b"\x01" * 16, 0)
 CONFIG = TopicConfig()
 SMALL_SEGMENTS = TopicConfig(segment_bytes=250)
 NOW_MS = 1_700_000_000_000
-
-
-def store_of(data_dir: Path, *, is_clean: bool = False) -> PartitionStore:
-    """Open the store of a data directory."""
-    data_dir.mkdir(exist_ok=True)
-    files, path = PromptFiles(), str(data_dir)
-    offset_checkpoints = OffsetCheckpoints(files, path)
-    return PartitionStore(
-        files, path, WallClock(), offset_checkpoints, flush="fsync", is_clean=is_clean
-    )
 
 
 def lead(partition: Partition, leader_epoch: int = 0) -> Partition:
@@ -59,12 +47,6 @@ def send(partition: Partition, sequence: int, epoch: int = 0) -> tuple[ErrorCode
     partition.log.flushed(partition.log.begin_flush())
     partition.advance_high_watermark()
     return appended.error_code, appended.base_offset
-
-
-def close(store: PartitionStore, partition: Partition) -> None:
-    """Close a partition as in a clean shutdown, without the checkpoints."""
-    store.seal(partition)
-    partition.log.close(sync=True)
 
 
 def snapshots_in(data_dir: Path) -> list[str]:

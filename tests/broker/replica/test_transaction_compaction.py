@@ -6,26 +6,18 @@ from random import Random
 import pytest
 
 from minikafka.broker.config.topic import TopicConfig
-from minikafka.broker.log.cleaner import Round
-from minikafka.broker.log.compaction import NewestOffsets, Survival
-from minikafka.broker.log.files import Files
-from minikafka.broker.log.scan import Gaps
 from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import PartitionIdentity
-from minikafka.client.consume.subscription import AbortedTransactions
-from minikafka.protocol.api.fetch import AbortedTransaction
-from minikafka.protocol.records import iterate, iterate_batches, read_header
 
-from ..log.compacting import DAY_MS, NOW_MS, compact, dirty_part
-from ..log.test_cleaner_crash import Recording
+from ...support.recording_files import Recording
+from ...support.stores import FILES, close, committed, compact_once, store_of
+from ..log.compacting import DAY_MS, NOW_MS
 from ..transactions import check_transactions, marker_batch, stage, transactional_batch
-from .test_store import close, store_of
 
 IDENTITY = PartitionIdentity("accounts", b"\x01" * 16, 0)
 CONFIG = TopicConfig(segment_bytes=500, cleanup_policy=("compact",))
 PRODUCERS = (1, 2, 3)
-FILES = Files()
 
 
 def opened(data_dir: Path, *, is_clean: bool) -> Partition:
@@ -56,36 +48,6 @@ def fill(partition: Partition, random: Random, count: int) -> None:
             write(partition, transactional_batch(offset, producer_id, sequence, *keys))
     for producer_id in PRODUCERS:
         write(partition, marker_batch(partition.log.log_end_offset, producer_id, commit=True))
-
-
-def committed(partition: Partition) -> dict[bytes | None, int]:
-    """Return the offset of the newest committed record of each key."""
-    log = partition.log
-    hidden = AbortedTransactions(
-        AbortedTransaction(producer_id=each.producer_id, first_offset=each.first_offset)
-        for each in log.aborted.between(0, log.log_end_offset)
-    )
-    return {
-        record.key: record.offset
-        for segment in log.segments
-        for batch in iterate_batches(segment.file.pread(segment.size_bytes, 0))
-        if not hidden.hides(batch, read_header(batch)) and not read_header(batch).is_control
-        for record in iterate(batch)
-    }
-
-
-def compact_once(partition: Partition, now_ms: int, files: Files = FILES) -> None:
-    """Compact all closed segments."""
-    part = dirty_part(partition.log, high_watermark=partition.last_stable_offset)
-    producers = partition.producers
-    survival = Survival(
-        NewestOffsets(part.start_offset, 1000),
-        producers.last_offsets(),
-        now_ms,
-        DAY_MS,
-    )
-    partition.storage.allow_gaps(partition, Gaps(part.end_offset, 0))
-    compact(files, Round(partition.log, part, survival))
 
 
 def count_batches(partition: Partition) -> tuple[int, int]:

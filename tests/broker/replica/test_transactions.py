@@ -4,40 +4,20 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.files import File
-from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import deleting, following
-from minikafka.broker.replica.partition import Partition
-from minikafka.broker.replica.store import PartitionIdentity
-from minikafka.protocol.records import iterate_batches, read_header
+from minikafka.protocol.records import read_header
 
-from ..transactions import EXPECTED, FOLDER, TIME_MS, check_transactions
-from .test_store import close, store_of
+from ...support.stores import close, store_of
+from ...support.transaction_follower import BATCHES, LOGS, fetched, follower
+from ..transactions import EXPECTED, FOLDER, check_transactions
 from .unreliable_files import FULL
-
-IDENTITY = PartitionIdentity("payments", b"\x01" * 16, 0)
-CONFIG = TopicConfig(segment_ms=60_000, retention_ms=-1)
-LOGS = sorted(FOLDER.glob("*.log"))
-BATCHES = [bytes(batch) for path in LOGS for batch in iterate_batches(path.read_bytes())]
-
-
-def follower(data_dir: Path, *, is_clean: bool = False) -> Partition:
-    """Open the partition, whose leader is another broker."""
-    partition = store_of(data_dir, is_clean=is_clean).open(IDENTITY, CONFIG)
-    partition.follow(PartitionImage(0, (1, 2), (1, 2), 2, 0, 0))
-    return partition
 
 
 def offset_of(batch: bytes) -> int:
     """Return the base offset of a batch."""
     return read_header(batch).base_offset
-
-
-def fetched(partition: Partition, records: bytes, high_watermark: int = 2**40) -> None:
-    """Append the records of a Fetch response."""
-    assert following.append_as_follower(partition, memoryview(records), high_watermark, 0, TIME_MS)
 
 
 @pytest.mark.parametrize("batches_at_once", [1, 4, 100])

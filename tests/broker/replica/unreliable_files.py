@@ -15,7 +15,7 @@ from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.producers import Producers
 from minikafka.protocol.primitives import Buffer
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 
 class UnreliableFile(File):

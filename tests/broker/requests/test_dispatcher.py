@@ -22,7 +22,7 @@ from minikafka.protocol.api.produce import ProduceResponse
 from minikafka.protocol.codec import encode
 from minikafka.protocol.control import Forward, Refused
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..handlers.following import follow
 from ..in_process import CLIENT_ID, ServedNode, batch_of, produce_request, serving
 

@@ -31,7 +31,7 @@ from minikafka.protocol.codec import encode
 from minikafka.protocol.control import Forward, Refused
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 from ..handlers.following import follow
 from ..in_process import ServedNode, serving
 

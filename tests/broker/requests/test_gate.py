@@ -19,8 +19,8 @@ from minikafka.protocol.codec import encode
 from minikafka.protocol.control import Forward
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from .. import permission_table as table
 from ..clusters import Cluster
 from ..handlers.with_acls import WITH_ACLS, log_in, set_acls, with_acls

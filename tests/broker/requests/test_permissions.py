@@ -4,7 +4,7 @@ from minikafka.broker.requests.gate import _checks
 from minikafka.broker.requests.routes import APIS
 from minikafka.protocol.errors import ErrorCode
 
-from ... import effort
+from ...support import effort
 from .. import permission_table as table
 from ..handlers.with_acls import with_acls
 

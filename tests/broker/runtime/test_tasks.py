@@ -17,8 +17,8 @@ from minikafka.broker.replica.fetcher import LeaderFetcher
 from minikafka.broker.runtime.tasks import RESTART_S, TaskFailed, guarded, start_task
 from minikafka.protocol.topic_partition import TopicPartition
 
-from ...parts import parts_of
 from ...sim.three_nodes import ThreeNodes
+from ...support.parts import parts_of
 from ..in_process import batch_of, produce_request, serving
 
 STARTERS = {

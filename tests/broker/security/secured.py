@@ -15,8 +15,8 @@ from minikafka.protocol.api.sasl_authenticate import SaslAuthenticateRequest
 from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest
 from minikafka.transport.pem import load_identity
 
-from ...certificates import HOST, authority_pem, identity
-from ...parts import parts_of
+from ...support.certificates import HOST, authority_pem, identity
+from ...support.parts import parts_of
 from ..in_process import RawClient, ServedNode
 
 USER, PASSWORD = "alice", "pä:ss \u00adwörd\u2168"

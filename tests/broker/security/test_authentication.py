@@ -20,8 +20,8 @@ from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.header import REQUEST_START
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..clusters import Cluster
 from ..in_process import batch_of, frame_of, produce_request, run_stepped
 from .secured import MECHANISMS, METADATA, PASSWORD, USER, log_in, say, secured

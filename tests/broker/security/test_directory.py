@@ -9,19 +9,12 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.config.options import ConfigError
-from minikafka.broker.runtime.process import WallClock
 from minikafka.broker.security.client_settings import client_settings
 from minikafka.broker.security.directory import SecurityDirectory
 from minikafka.cli.client_config import read_client_config
 from minikafka.client.options.security_options import security_options_of
 
-
-class Later(WallClock):
-    def __init__(self, days: int) -> None:
-        self.days = days
-
-    def now_ms(self) -> int:
-        return super().now_ms() + self.days * 86_400_000
+from ...support.certificates import Later
 
 
 @pytest.fixture

@@ -23,10 +23,10 @@ from minikafka.testing.ports import ReservedPorts
 from minikafka.transport.connector import Connector
 from minikafka.transport.errors import AuthenticationFailed
 
-from ...certificates import HOST, identity
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, until
-from ..network.test_control_security import ACLS, CERTIFICATES, sasl_ssl, secret_file
+from ...support.certificates import HOST, identity
+from ...support.listeners import ACLS, CERTIFICATES, sasl_ssl, secret_file
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from .secured import client_context, secure_options
 
 JAAS = 'PlainLoginModule required username="peer" password="p" user_peer="p";'

@@ -25,7 +25,7 @@ from minikafka.protocol.api.incremental_alter_configs import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...certificates import authority_pem, identity
+from ...support.certificates import authority_pem, identity
 from .secured import secured
 
 CHAIN, KEY = identity()

@@ -14,10 +14,10 @@ import pytest
 
 from minikafka.protocol import scram
 
-from ...clients.confluent_client import confluent
-from ...clients.kafka_python_client import kafka
 from ...hostile.memory import MemoryLimit
-from ...waiting import DEADLINE_S, block_until
+from ...support.adapters.confluent_client import confluent
+from ...support.adapters.kafka_python_client import kafka
+from ...support.waiting import DEADLINE_S, block_until
 from ..in_process import RawClient
 from .secured import MECHANISMS, METADATA, PASSWORD, USER, client_context, log_in, secure_options
 

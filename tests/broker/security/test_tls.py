@@ -15,8 +15,8 @@ from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest
 from minikafka.transport.send_buffer import PIECE_BYTES
 
-from ...certificates import HOST, authority, identity
-from ...waiting import until
+from ...support.certificates import HOST, authority, identity
+from ...support.waiting import until
 from ..in_process import batch_of, fetch_request, produce_request, records_of, run_stepped
 from .secured import METADATA, client_context, log_in, secured
 

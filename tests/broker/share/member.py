@@ -16,8 +16,8 @@ from minikafka.protocol.api.incremental_alter_configs import (
 )
 from minikafka.protocol.errors import ErrorCode
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import LONG_WAIT_MS, RawClient, ServedNode, batch_of
 
 GROUP = "workers"

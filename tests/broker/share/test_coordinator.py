@@ -14,8 +14,8 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import NO_EPOCH
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..clusters import Cluster
 from ..handlers.other_brokers import OTHER, change, register
 from ..in_process import ServedNode, as_after_kill, serving

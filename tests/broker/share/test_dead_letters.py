@@ -8,8 +8,8 @@ from minikafka.protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import BatchBuilder, read_header, write_header
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..in_process import SetClock, as_after_kill, batch_of, serving
 from .member import FEW, GROUP, HeldWrites, Queue
 

@@ -24,9 +24,9 @@ from minikafka.protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE
 from minikafka.protocol.errors import ErrorCode
 from minikafka.testing.ports import HOST
 
-from ... import agreement
-from ...parts import parts_of
-from ...waiting import DEADLINE_S, until
+from ...support import agreement
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_S, until
 from ..clusters import Cluster
 from ..handlers.share_member import ShareMember, describe_offsets
 from ..in_process import LONG_WAIT_MS, RawClient, batch_of, produce_request

@@ -21,8 +21,8 @@ from minikafka.protocol.api.share_fetch import RECORD_LIMIT, ShareFetchRequestFo
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import assign_offset, read_header
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..handlers.other_brokers import change
 from ..handlers.with_acls import with_acls
 from ..in_process import (

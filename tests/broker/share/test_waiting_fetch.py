@@ -9,7 +9,7 @@ from minikafka.protocol.api.share_fetch import CLOSE_EPOCH
 from minikafka.protocol.claims import QUEUE_PREFIX
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import until
+from ...support.waiting import until
 from ..in_process import LONG_WAIT_MS
 from ..security.secured import METADATA, secured
 from . import member as members

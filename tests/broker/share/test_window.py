@@ -15,7 +15,7 @@ from minikafka.broker.share.state import ShareState
 from minikafka.broker.share.window import Limits, ShareCounters, Window
 from minikafka.protocol.errors import Refusal
 
-from ...golden import Scene, scenes
+from ...support.golden import Scene, scenes
 
 TYPES = ("gap", "accept", "release", "reject", "renew", "unknown")
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from minikafka.broker.node.node import Node
 from minikafka.broker.transaction.transaction import TransactionMetadata
 
-from ...parts import parts_of
+from ...support.parts import parts_of
 
 
 class HeldMarkers:

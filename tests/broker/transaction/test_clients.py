@@ -8,7 +8,7 @@ from confluent_kafka import Producer as ConfluentProducer
 from minikafka import TopicPartition, sync
 from minikafka.testing.broker import Broker
 
-from ...waiting import DEADLINE_MS, DEADLINE_S
+from ...support.waiting import DEADLINE_MS, DEADLINE_S
 
 
 @pytest.fixture(scope="module")

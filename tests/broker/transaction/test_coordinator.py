@@ -17,8 +17,8 @@ from minikafka.protocol.api.add_partitions_to_txn import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate_batches, read_header
 
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 from ..handlers.group_member import GROUP, RawMember
 from ..in_process import ServedNode, SetClock, SteppedLoop, as_after_kill, run_stepped, serving
 from ..replica.unreliable_files import FULL, UnreliableFiles

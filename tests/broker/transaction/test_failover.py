@@ -11,9 +11,9 @@ from minikafka.broker.peers.leaders import partition_of
 from minikafka.client.administration.transactions import TransactionDescription
 from minikafka.transport.addresses import format_address
 
-from ... import agreement
-from ...parts import parts_of
-from ...waiting import DEADLINE_MS, DEADLINE_S
+from ...support import agreement
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, DEADLINE_S
 from ..clusters import Cluster
 from .held_markers import HeldMarkers
 

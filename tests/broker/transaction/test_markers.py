@@ -16,9 +16,9 @@ from minikafka.protocol.markers import read_marker
 from minikafka.protocol.records import iterate_batches, read_header
 from minikafka.transport.addresses import Address
 
-from ...parts import parts_of
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS, until
 from ...transport.scripted_broker import SILENCE, ScriptedBroker
-from ...waiting import DEADLINE_MS, until
 from ..handlers.other_brokers import OTHER, change
 from ..in_process import ServedNode, serving
 

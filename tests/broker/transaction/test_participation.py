@@ -23,8 +23,8 @@ from minikafka.protocol.api.add_partitions_to_txn import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...support.waiting import until
 from ...transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker
-from ...waiting import until
 
 ADD_PARTITIONS = 24
 HERE, ELSEWHERE = 1, 2

@@ -2,7 +2,7 @@
 
 import pytest
 
-from ...golden import Scene, scenes
+from ...support.golden import Scene, scenes
 from ..in_process import ServedNode
 from .raw_producer import RawProducer
 from .script import PARTITIONS, SCRIPTS, TOPIC, Player

@@ -14,7 +14,7 @@ from minikafka.protocol.acl_command import allow_command
 from minikafka.protocol.acls import AclOperation, ResourceType
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command
+from ...support.commands import Command
 
 
 @pytest.fixture(scope="module")

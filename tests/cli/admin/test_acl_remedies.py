@@ -22,7 +22,7 @@ from minikafka.tasks.sqlalchemy import Outbox
 from minikafka.testing import Broker, Queues
 from minikafka.transport.connector import PLAINTEXT
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 USER = "it's me"
 GROUP = "a $(group)"

@@ -20,8 +20,8 @@ from minikafka.tasks.sqlalchemy import Outbox
 from minikafka.tasks.worker import hook_sender
 from minikafka.testing import Broker
 
-from ...waiting import DEADLINE_MS, DEADLINE_S, block_until
-from ..conftest import Command
+from ...support.commands import Command
+from ...support.waiting import DEADLINE_MS, DEADLINE_S, block_until
 
 APP = {"sasl.username": "app", "sasl.password": "secret"}
 

@@ -18,8 +18,8 @@ from minikafka.client.administration.positions import Position
 from minikafka.protocol.topic_partition import TopicPartition
 from minikafka.testing.broker import Broker
 
-from ...waiting import DEADLINE_S
-from ..conftest import Command
+from ...support.commands import Command
+from ...support.waiting import DEADLINE_S
 
 PARTITIONS = 3
 STABLE_CLASSIC = {

@@ -11,7 +11,7 @@ from minikafka import KafkaError, NewTopic
 from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import AdminClient, Cluster, Producer
 
-from ...waiting import block_until
+from ...support.waiting import block_until
 
 RECORDS = 10
 POLL_S = 0.1

@@ -9,8 +9,8 @@ from minikafka.sync import AdminClient, Consumer
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
-from ...ui.conftest import open_page
-from ...waiting import DEADLINE_MS, block_until
+from ...support.waiting import DEADLINE_MS, block_until
+from ...ui.pages import open_page
 
 ORDERS = TopicPartition("orders", 0)
 

@@ -43,9 +43,9 @@ from minikafka.tasks.worker.upkeep import Upkeep
 from minikafka.testing import Broker
 from minikafka.transport.connector import PLAINTEXT
 
-from ...power_failure import lose_records
-from ...waiting import DEADLINE_MS, DEADLINE_S, block_until, until
-from ..conftest import Command, Outcome
+from ...support.commands import Command, Outcome
+from ...support.power_failure import lose_records
+from ...support.waiting import DEADLINE_MS, DEADLINE_S, block_until, until
 
 HOUR = timedelta(hours=1)
 KILLED_COPY = """

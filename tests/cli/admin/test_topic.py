@@ -8,7 +8,7 @@ from minikafka import AdminClient, TopicPartition
 from minikafka.client.network.metadata import PartitionInfo, TopicInfo
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command
+from ...support.commands import Command
 
 
 def test_a_topic_is_created_listed_described_and_deleted(on_broker: Command) -> None:

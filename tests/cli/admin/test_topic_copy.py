@@ -11,8 +11,8 @@ from minikafka import Consumer, NewTopic, OffsetAndMetadata, TopicPartition
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 
-from ...power_failure import lose_records
-from ..conftest import Command
+from ...support.commands import Command
+from ...support.power_failure import lose_records
 
 RECORDS = [
     (b"k", b"v", [("a", b"1"), ("a", None)], 1_700_000_000_000),

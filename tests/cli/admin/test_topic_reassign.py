@@ -8,9 +8,9 @@ import pytest
 from minikafka import ConfigResource, NewTopic
 from minikafka.sync import AdminClient, Producer
 
-from ...agreement import Cluster, create_topics
-from ...waiting import block_until
-from ..conftest import Command
+from ...support.agreement import Cluster, create_topics
+from ...support.commands import Command
+from ...support.waiting import block_until
 
 RECORDS, RECORD_BYTES = 300, 10_000
 RATE = 1_000_000

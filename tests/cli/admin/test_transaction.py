@@ -4,7 +4,7 @@ import pytest
 
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command
+from ...support.commands import Command
 
 
 def test_there_are_no_transactions(

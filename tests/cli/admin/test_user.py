@@ -12,8 +12,8 @@ import pytest
 from minikafka.cli.admin.user import read_password
 from minikafka.testing.broker import Broker
 
-from ...waiting import block_until
-from ..conftest import Command, run_process
+from ...support.commands import Command, run_process
+from ...support.waiting import block_until
 
 
 def test_users_are_added_listed_and_deleted(

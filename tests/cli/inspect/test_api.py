@@ -6,7 +6,7 @@ from minikafka.broker.requests.routes import APIS
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from minikafka.protocol.codec import source
 
-from ..conftest import Command
+from ...support.commands import Command
 
 
 def test_the_list_contains_every_served_api(minikafka: Command) -> None:

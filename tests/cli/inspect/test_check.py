@@ -8,7 +8,7 @@ import pytest
 from minikafka.history.event import Event, format_event
 
 from ...history.scenes import Row, did, history
-from ..conftest import Command
+from ...support.commands import Command
 
 SENDS = did(0, "send", sends=[("orders-0", "a", 0), ("orders-0", "b", 1)])
 READS_ALL = did(1, "poll", reads={"orders-0": [(0, "a"), (1, "b")]})

@@ -11,8 +11,8 @@ from minikafka.client.errors import UnsupportedByCluster
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.testing.cluster import Cluster
 
-from ...waiting import DEADLINE_S, block_until
-from ..conftest import Command
+from ...support.commands import Command
+from ...support.waiting import DEADLINE_S, block_until
 
 
 def test_it_names_the_nodes_that_are_down_and_waits_for_them(minikafka: Command, monkeypatch):

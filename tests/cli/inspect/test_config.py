@@ -8,7 +8,7 @@ from minikafka.broker.config.options import option_rules
 from minikafka.broker.config.topic import TopicConfig
 from minikafka.cli.inspect.config import DIFFERENCES
 
-from ..conftest import Command
+from ...support.commands import Command
 
 
 def test_every_option_is_listed_and_explained(minikafka: Command) -> None:

@@ -12,7 +12,7 @@ from minikafka.broker.log import checkpoints
 from minikafka.cli.inspect import doctor
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command, Outcome
+from ...support.commands import Command, Outcome
 
 
 def findings_of(outcome: Outcome) -> dict[str, tuple[str, str]]:

@@ -5,7 +5,7 @@ import re
 
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command
+from ...support.commands import Command
 
 
 def test_events_are_sentences_or_json(on_broker: Command):

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from ..conftest import Command
+from ...support.commands import Command
 
 
 def test_a_port_in_use_is_reported_in_one_sentence(minikafka: Command, tmp_path: Path) -> None:

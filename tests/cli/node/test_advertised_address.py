@@ -12,8 +12,8 @@ from minikafka.client.network import reaching, retry_warnings
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
-from ...waiting import DEADLINE_S
-from ..conftest import Command
+from ...support.commands import Command
+from ...support.waiting import DEADLINE_S
 
 
 @pytest.fixture(scope="module")

@@ -36,8 +36,8 @@ from minikafka.cli.node.cluster import (
 )
 from minikafka.protocol.records import Record, build_batch
 
-from ...waiting import DEADLINE_S, block_until
-from ..conftest import Command, read_output
+from ...support.commands import Command, read_output
+from ...support.waiting import DEADLINE_S, block_until
 
 NODES = 3
 READY = re.compile(r"(\d) nodes? ready after [\d,]+ ms: (\S+)\n")

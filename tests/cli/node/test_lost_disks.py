@@ -13,8 +13,8 @@ from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker
 from minikafka.testing.broker import BrokerFailed
 
-from ...agreement import Cluster, create_topics
-from ...waiting import block_until
+from ...support.agreement import Cluster, create_topics
+from ...support.waiting import block_until
 
 VALUES = [b"%d" % each for each in range(50)]
 END_THE_WAIT = "minikafka topic elect --all --unclean"

@@ -6,8 +6,7 @@ import pytest
 
 from minikafka.testing.broker import Broker, BrokerFailed
 
-from ...registry.conftest import numbered
-from ...registry.test_store import registry_of
+from ...support.registries import numbered, registry_of
 
 
 @pytest.mark.long_except("0")

@@ -19,7 +19,7 @@ from minikafka.client.record import ConsumerRecord, ProducerRecord
 from minikafka.protocol.records import Record, build_batch
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command
+from ...support.commands import Command
 
 DATA = st.none() | st.binary() | st.text().map(str.encode) | st.just(b'{"base64": "AA=="}')
 HEADERS = st.lists(st.tuples(st.text(), DATA), max_size=4).map(tuple)

@@ -17,9 +17,9 @@ from minikafka.cli.node.run import report_exits, run
 from minikafka.testing import cluster as kit
 from minikafka.testing.ports import HOST, ReservedPorts
 
-from ...agreement import Cluster
-from ...waiting import DEADLINE_S, block_until
-from ..conftest import Command, run_process
+from ...support.agreement import Cluster
+from ...support.commands import Command, run_process
+from ...support.waiting import DEADLINE_S, block_until
 
 PRINT_ADDRESSES = (
     "import os; print(*(os.environ[name] for name in "

@@ -7,8 +7,8 @@ import shutil
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, aclosing, contextmanager
+from collections.abc import Mapping
+from contextlib import ExitStack, aclosing
 from pathlib import Path
 
 import pytest
@@ -28,36 +28,9 @@ from minikafka.testing import Broker
 from minikafka.testing.ports import ReservedPorts
 from minikafka.ui.guard import TOKEN_HEADER
 
-from ...broker.security.test_directory import Later
-from ...waiting import DEADLINE_S, time_limit, until
-from ..conftest import Command, run_process
-
-MINIKAFKA = (sys.executable, "-m", "minikafka.cli.main")
-
-
-@contextmanager
-def running(directory: Path, *arguments: str) -> Iterator[subprocess.Popen[str]]:
-    """Run `minikafka ARGUMENTS` in a directory; its log is the file `log` there."""
-    with (
-        (directory / "log").open("w") as log,
-        subprocess.Popen(
-            [*MINIKAFKA, *arguments], cwd=directory, stdout=subprocess.PIPE, stderr=log, text=True
-        ) as process,
-    ):
-        try:
-            yield process
-        finally:
-            process.terminate()
-            process.wait(DEADLINE_S)
-
-
-def read_until(process: subprocess.Popen[str], text: str) -> str:
-    output = ""
-    with time_limit():
-        while text not in output:
-            output += (line := process.stdout.readline())
-            assert line, output
-    return output
+from ...support.certificates import Later
+from ...support.commands import MINIKAFKA, Command, read_until, run_process, running
+from ...support.waiting import DEADLINE_S, until
 
 
 def secured(tmp_path: Path, **options: str) -> SecuredNode:

@@ -14,7 +14,7 @@ from minikafka.broker.log.files import Files
 from minikafka.broker.node.data_dir import LOCK_FILE
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command, run_process
+from ...support.commands import Command, run_process
 
 FORBIDDEN_AT_START = (
     "minikafka.broker.node.cluster_member",

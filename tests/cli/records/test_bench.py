@@ -11,7 +11,7 @@ from minikafka import Consumer
 from minikafka.sync import Producer
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command
+from ...support.commands import Command
 
 LINE = r"2500 records {}, [\d.]+ records/sec \([\d.]+ MB/sec\)"
 

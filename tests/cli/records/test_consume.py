@@ -11,7 +11,7 @@ import pytest
 from minikafka import ConsumerRecord, TopicPartition
 from minikafka.cli.records.consume import Membership, Task, write_records
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 PARTITION = TopicPartition("t", 0)
 RECORDS = 1000

@@ -16,8 +16,8 @@ from minikafka.client.errors import KafkaTimeout
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
-from ...waiting import DEADLINE_S, block_until
-from ..conftest import Command, run_process
+from ...support.commands import Command, run_process
+from ...support.waiting import DEADLINE_S, block_until
 
 FORMAT = r"%t [%p] %o %k %v %K %S %h\n"
 

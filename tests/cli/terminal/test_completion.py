@@ -8,7 +8,7 @@ from minikafka.cli import main
 from minikafka.cli.terminal import completion
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command, read_output
+from ...support.commands import Command, read_output
 
 Completed = Callable[[str, str], list[str]]
 

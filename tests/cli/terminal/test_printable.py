@@ -16,7 +16,7 @@ from minikafka.hosting.log_format import TextFormatter
 from minikafka.hosting.printable import printable
 from minikafka.testing.broker import Broker
 
-from ..conftest import Command
+from ...support.commands import Command
 
 NAME = "a\x1b]0;title\x07\nforged\x9b"
 ESCAPED = r"a\x1b]0;title\x07\nforged\x9b"

@@ -12,7 +12,7 @@ from minikafka.cli.failure import NoBroker
 from minikafka.cli.main import COMMANDS, SECTIONS, LazyGroup, cli
 from minikafka.client.errors import CannotConnect
 
-from ..conftest import Command, run_process
+from ...support.commands import Command, run_process
 
 
 @pytest.fixture

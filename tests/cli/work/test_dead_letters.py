@@ -11,7 +11,7 @@ from minikafka.sync import Producer
 from minikafka.tasks import Job, Queue
 from minikafka.testing import Queues
 
-from ...client.work.dead_letters.test_topic import NOW_MS, Shop, new_shop
+from ...support.dead_letters import NOW_MS, Shop, new_shop
 
 ERROR = "ValueError: \x1b[2J\x9b\nsecond line"
 

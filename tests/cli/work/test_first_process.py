@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from ...waiting import DEADLINE_S, block_until
+from ...support.waiting import DEADLINE_S, block_until
 
 UNSHARE = ["unshare", "--map-root-user", "--pid", "--fork", "--kill-child"]
 COMMAND = ["-m", "minikafka.cli.main", "worker", "jobs:handle", "--topic", "t", "--group", "g"]

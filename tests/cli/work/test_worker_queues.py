@@ -17,9 +17,9 @@ from minikafka.tasks import QueueWorker
 from minikafka.testing import Broker, Queues
 from minikafka.testing.ports import ReservedPorts
 
-from ...waiting import block_until
-from ..conftest import Command
-from .test_worker import Running, Start
+from ...support.commands import Command
+from ...support.waiting import block_until
+from .running import Running, Start
 
 APP = """
 import contextlib, os, time

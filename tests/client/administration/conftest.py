@@ -5,11 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import AdminClient, Producer, TopicPartition
+from minikafka import AdminClient, Producer
 
 from ...broker.in_process import serving
-
-FULL, EMPTY = TopicPartition("orders", 0), TopicPartition("orders", 1)
+from .administering import FULL
 
 
 @pytest.fixture

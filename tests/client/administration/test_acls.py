@@ -1,16 +1,12 @@
 """The AdminClient creates, describes and deletes ACLs. tests/kafka repeats this with Kafka."""
 
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
 
-from minikafka import Acl, AclFilter, AdminClient, ErrorCode, KafkaError
-from minikafka.broker.config.broker import STANDARD_AUTHORIZER
-from minikafka.transport.addresses import format_address
+from minikafka import Acl, AclFilter, AdminClient, ErrorCode
 
-from ...broker.in_process import serving
+from .administering import administering, code_of
 
 READ = Acl("User:a", "read", "topic", "orders")
 EVERYONE = Acl("User:*", "describe", "topic", "*")
@@ -23,23 +19,6 @@ INVALID = [
     READ._replace(resource_type="cluster"),
     READ._replace(host="10.0.0.0/33"),
 ]
-
-
-@asynccontextmanager
-async def administering(data_dir: Path) -> AsyncIterator[AdminClient]:
-    """Run a node with an authorizer, and an admin client for it."""
-    options = {"authorizer_class_name": STANDARD_AUTHORIZER, "super_users": "User:ANONYMOUS"}
-    async with (
-        serving(data_dir, **options) as node,
-        AdminClient(bootstrap_servers=format_address(*node.address)) as admin,
-    ):
-        yield admin
-
-
-async def code_of(call) -> ErrorCode:
-    with pytest.raises(KafkaError) as raised:
-        await call
-    return raised.value.code
 
 
 async def test_acls_are_created_selected_and_deleted_and_outlast_a_restart(tmp_path: Path) -> None:

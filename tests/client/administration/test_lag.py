@@ -26,7 +26,7 @@ from minikafka.protocol.api.offset_fetch import (
 from ...transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker
 from ..cluster import Cluster
 from ..coordination import FIND_COORDINATOR, coordinated_by
-from .conftest import EMPTY, FULL
+from .administering import EMPTY, FULL
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from minikafka.client.administration.positions import (
 )
 from minikafka.client.administration.share_offsets import ShareOffset
 
-from .conftest import EMPTY, FULL
+from .administering import EMPTY, FULL
 
 
 @pytest.mark.parametrize(

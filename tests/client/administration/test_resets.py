@@ -13,7 +13,7 @@ from minikafka.client.administration.start_position import (
     LastOffsets,
 )
 
-from .conftest import EMPTY, FULL
+from .administering import EMPTY, FULL
 
 
 async def test_a_plan_has_only_valid_offsets(operator):

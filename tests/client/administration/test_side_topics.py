@@ -19,7 +19,7 @@ from minikafka.client.administration.side_topics import KEEP_ALL
 from minikafka.client.network.outcome import topic_outcome
 from minikafka.testing import Cluster
 
-from ...waiting import with_deadline
+from ...support.waiting import with_deadline
 
 
 @with_deadline

@@ -6,7 +6,7 @@ import pytest
 
 from minikafka import ErrorCode
 
-from .test_acls import administering, code_of
+from .administering import administering, code_of
 
 SHA_256, SHA_512 = "SCRAM-SHA-256", "SCRAM-SHA-512"
 

@@ -20,8 +20,8 @@ from minikafka.serializers import pure
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Cluster
 
-from ... import effort
-from ...waiting import DEADLINE_S, block_until
+from ...support import effort
+from ...support.waiting import DEADLINE_S, block_until
 
 COUNT = 60
 TAKEN = 3

@@ -23,11 +23,11 @@ from minikafka.protocol.records import iterate
 from minikafka.serializers import json_serializer, pure
 from minikafka.sync import Producer
 
-from ...certificates import authority_pem, server_context
+from ...support.certificates import authority_pem, server_context
+from ...support.waiting import DEADLINE_S, block_until
 from ...transport.scripted_broker import HANG_UP, PRODUCE, SILENCE, ScriptedBroker
-from ...waiting import DEADLINE_S, block_until
 from ..cluster import Cluster, batches_of, produce_with
-from .test_sync import Interrupt, create, finish, start
+from .threads import Interrupt, create, finish, start
 
 
 @contextlib.contextmanager

@@ -10,7 +10,7 @@ from minikafka import KafkaTimeout, NewTopic
 from minikafka.protocol.errors import MessageTooLarge
 from minikafka.sync import AdminClient, Producer
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 
 @pytest.fixture

@@ -7,11 +7,8 @@ import inspect
 import itertools
 import logging
 import os
-import re
 import signal
-import subprocess
 import sys
-import textwrap
 import threading
 import traceback
 from collections.abc import Callable, Iterator
@@ -33,7 +30,8 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import AdminClient, Cluster, Consumer, Producer
 from minikafka.testing.broker import Broker
 
-from ...waiting import DEADLINE_S, block_until
+from ...support.waiting import DEADLINE_S, block_until
+from .threads import Interrupt, create, finish, start
 
 TWINS = [(getattr(minikafka, name), getattr(sync, name)) for name in sync.__all__]
 
@@ -381,10 +379,6 @@ def test_sys_exit_in_a_serializer_reaches_the_caller_only(shared_broker):
         assert producer.send_and_wait("sync-sys-exit", b"v").offset == 0
 
 
-class Interrupt(BaseException):
-    """Like KeyboardInterrupt, which would end the test run."""
-
-
 @contextlib.contextmanager
 def interrupts() -> Iterator[Callable[[], object]]:
     """Yield a function that lets Interrupt be raised soon, anywhere inside a call of the client."""
@@ -527,12 +521,6 @@ def test_a_rebalance_listener_can_unsubscribe_but_not_read(shared_broker):
         assert consumer.assignment() == set()
 
 
-def create(broker: Broker, topic: str) -> None:
-    """Create a topic with one partition."""
-    with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
-        admin.create_topics([NewTopic(topic, 1, 1)])
-
-
 def test_a_process_has_one_loop_that_returns_results_and_errors():
     async def twice(number: int) -> int:
         if number < 0:
@@ -544,22 +532,6 @@ def test_a_process_has_one_loop_that_returns_results_and_errors():
     assert loop.run(twice(21)) == 42
     with pytest.raises(ValueError, match="below 0"):
         loop.run(twice(-1))
-
-
-def start(program: str, broker: Broker) -> "subprocess.Popen[str]":
-    """Start a program in which BOOTSTRAP is the broker's address."""
-    text = f"BOOTSTRAP = {broker.bootstrap_servers!r}\n{textwrap.dedent(program)}"
-    command = [sys.executable, "-W", "error", "-c", text]
-    return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-
-
-def finish(process: "subprocess.Popen[str]") -> tuple[str, str]:
-    """Wait until a program exits; return its output, and its errors without those of a slow broker.
-
-    The client logs a warning when it sends a request again.
-    """
-    output, errors = process.communicate(timeout=DEADLINE_S)
-    return output, re.sub(r".*\bretrying\b.*\n", "", errors)
 
 
 def test_sent_records_are_delivered_at_exit_without_close(shared_broker):

@@ -16,8 +16,8 @@ from minikafka.protocol.api.offset_commit import OffsetCommitResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError, UnknownMemberId, UnknownServerError
 from minikafka.protocol.topic_partition import TopicPartition
 
+from ...support.waiting import DEADLINE_MS, until
 from ...transport.scripted_broker import SILENCE, ScriptedBroker, response_to
-from ...waiting import DEADLINE_MS, until
 from ..cluster import Cluster
 from ..coordination import FIND_COORDINATOR, coordinated_by, network_at, serve_up_to
 from ..scripted_group import OFFSET_COMMIT, ScriptedGroup, member_at, take

@@ -10,7 +10,7 @@ from minikafka.protocol.api.consumer_group_heartbeat import ConsumerGroupHeartbe
 from minikafka.protocol.api.offset_fetch import OffsetFetchResponse, OffsetFetchResponseGroup
 from minikafka.protocol.errors import ErrorCode
 
-from ...waiting import DEADLINE_MS, DEADLINE_S, until
+from ...support.waiting import DEADLINE_MS, DEADLINE_S, until
 from ..scripted_group import CONSUMER_GROUP_HEARTBEAT, OFFSET_FETCH, member_at, take
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import struct
 import zlib
-from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -14,11 +13,11 @@ from minikafka.client.consume import fetcher
 from minikafka.client.errors import KafkaTimeout, UnsupportedByCluster
 from minikafka.client.network import retry_warnings
 from minikafka.protocol.api.fetch import FetchRequest, FetchResponse
-from minikafka.protocol.api.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from minikafka.protocol.batch import CONTROL_BIT
 from minikafka.protocol.errors import CorruptMessage, ErrorCode, UnsupportedForMessageFormat
-from minikafka.protocol.records import BatchBuilder, Record, build_batch
+from minikafka.protocol.records import BatchBuilder
 
+from ...support.waiting import until
 from ...transport.scripted_broker import (
     FETCH,
     HANG_UP,
@@ -28,54 +27,14 @@ from ...transport.scripted_broker import (
     ScriptedBroker,
     response_to,
 )
-from ...waiting import until
 from ..cluster import Cluster
-
-
-def batch_at(offset: int, *values: bytes) -> bytes:
-    """Return a batch of these values that starts at this offset."""
-    return bytes(build_batch([Record(0, 5, None, value) for value in values], 0, offset, 3))
-
-
-def fetch_with(*answers: Any) -> Callable[[FetchRequest], Any]:
-    """Return a Fetch handler: the n-th request gets the n-th answer, later ones get none."""
-    left = list(answers)
-
-    def handle(request: FetchRequest) -> Any:
-        answer = left.pop(0) if left else SILENCE
-        if answer is SILENCE or answer is HANG_UP:
-            return answer
-        code, records = (int(answer), b"") if isinstance(answer, ErrorCode) else (0, answer)
-        return response_to(request, error_code=code, high_watermark=99, records=records)
-
-    return handle
-
-
-def offsets_from(request: ListOffsetsRequest) -> ListOffsetsResponse:
-    """Return 7 as the first offset of every partition."""
-    return response_to(request, offset=7)
+from .fetches import asked_offsets, batch_at, consumer_of, fetch_with, offsets_from, values
 
 
 @pytest.fixture(autouse=True)
 def log_start(scripted: ScriptedBroker) -> None:
     """Let the log of t-0 begin at 7."""
     scripted.handlers[LIST_OFFSETS] = offsets_from
-
-
-def consumer_of(broker: ScriptedBroker, **options: Any) -> Consumer:
-    """Return a consumer that reads t from the beginning."""
-    defaults: dict[str, Any] = {"auto_offset_reset": "earliest", "retry_backoff_ms": 1}
-    return Consumer("t", bootstrap_servers=broker.bootstrap_servers, **defaults | options)
-
-
-async def values(consumer: Consumer, count: int) -> list[bytes]:
-    """Return the next values."""
-    return [(await consumer.getone(timeout_ms=10_000)).value for _ in range(count)]
-
-
-def asked_offsets(broker: ScriptedBroker) -> list[int]:
-    """Return the offsets that the consumer has requested."""
-    return [each.topics[0].partitions[0].fetch_offset for each in broker.requests_of(FETCH)]
 
 
 async def test_records_below_the_position_are_dropped(scripted):

@@ -10,7 +10,7 @@ from minikafka.client.consume.first_assignment import HANDOVER_MS, FirstAssignme
 from minikafka.client.network.requests import EARLIEST
 from minikafka.sync import AdminClient, Consumer
 
-from ...waiting import DEADLINE_MS, block_until
+from ...support.waiting import DEADLINE_MS, block_until
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
 END = LogEnd(b"id", 7, 0)

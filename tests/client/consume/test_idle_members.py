@@ -8,7 +8,7 @@ import pytest
 from minikafka import Consumer
 from minikafka.client.consume import idle_members
 
-from ...waiting import DEADLINE_MS, until
+from ...support.waiting import DEADLINE_MS, until
 
 
 @pytest.fixture(params=["classic", "consumer"])

@@ -12,8 +12,8 @@ from minikafka.protocol.api.list_offsets import ListOffsetsRequest
 from minikafka.protocol.api.offset_fetch import OffsetFetchRequest
 from minikafka.protocol.errors import ErrorCode
 
+from ...support.waiting import DEADLINE_MS, until
 from ...transport.scripted_broker import FETCH, LIST_OFFSETS, ScriptedBroker
-from ...waiting import DEADLINE_MS, until
 from ..scripted_group import OFFSET_FETCH, member_at, take
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)

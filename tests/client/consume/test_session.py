@@ -16,8 +16,8 @@ from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.errors import ErrorCode, IllegalGeneration, InvalidRecord
 from minikafka.testing.broker import Broker
 
+from ...support.waiting import DEADLINE_MS, DEADLINE_S, until
 from ...transport.scripted_broker import SILENCE, ScriptedBroker
-from ...waiting import DEADLINE_MS, DEADLINE_S, until
 from ..scripted_group import (
     JOIN_GROUP,
     LEAVE_GROUP,

@@ -17,10 +17,10 @@ from minikafka.protocol.api.offset_for_leader_epoch import (
 )
 from minikafka.protocol.errors import ErrorCode
 
+from ...support.waiting import until
 from ...transport.scripted_broker import FETCH, LIST_OFFSETS, METADATA, ScriptedBroker
-from ...waiting import until
 from ..cluster import Cluster
-from .test_fetcher import asked_offsets, batch_at, consumer_of, fetch_with, offsets_from, values
+from .fetches import asked_offsets, batch_at, consumer_of, fetch_with, offsets_from, values
 
 OFFSET_FOR_LEADER_EPOCH = 23
 T0 = TopicPartition("t", 0)

@@ -12,8 +12,8 @@ from minikafka.protocol.api.find_coordinator import TRANSACTION, FindCoordinator
 from minikafka.protocol.api.heartbeat import HeartbeatRequest, HeartbeatResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
+from ...support.waiting import DEADLINE_MS
 from ...transport.scripted_broker import HANG_UP, SILENCE, ScriptedBroker
-from ...waiting import DEADLINE_MS
 from ..cluster import Cluster
 from ..coordination import FIND_COORDINATOR, coordinated_by, coordinator_at, network_at, serve_up_to
 from ..scripted_group import HEARTBEAT

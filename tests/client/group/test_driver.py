@@ -16,6 +16,7 @@ from minikafka.protocol.api.metadata import (
 )
 from minikafka.protocol.errors import ErrorCode, GroupMaxSizeReached
 
+from ...support.waiting import DEADLINE_MS, DEADLINE_S, until
 from ...transport.scripted_broker import (
     FETCH,
     HANG_UP,
@@ -24,7 +25,6 @@ from ...transport.scripted_broker import (
     SILENCE,
     ScriptedBroker,
 )
-from ...waiting import DEADLINE_MS, DEADLINE_S, until
 from ..cluster import Cluster
 from ..coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
 from ..scripted_group import (

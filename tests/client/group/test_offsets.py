@@ -24,8 +24,8 @@ from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.protocol.topic_partition import TopicPartition
 
 from ...broker.in_process import serving
+from ...support.waiting import DEADLINE_MS
 from ...transport.scripted_broker import HANG_UP, ScriptedBroker
-from ...waiting import DEADLINE_MS
 from ..cluster import Cluster, admin_at
 from ..coordination import FIND_COORDINATOR, coordinated_by, coordinator_at, serve_up_to
 

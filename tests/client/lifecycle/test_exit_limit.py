@@ -3,7 +3,7 @@
 import subprocess
 import sys
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 PROGRAM = """
 import asyncio, atexit, concurrent.futures as futures, sys, threading, time

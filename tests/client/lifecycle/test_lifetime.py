@@ -24,8 +24,8 @@ from minikafka import (
 )
 from minikafka.client.lifecycle import lifetime, tasks
 
+from ...support.waiting import until
 from ...transport.scripted_broker import PRODUCE, SILENCE
-from ...waiting import until
 from ..scripted_group import member_at, take
 
 NEVER_MS = 60_000

@@ -6,7 +6,7 @@ import pytest
 
 from minikafka.client.lifecycle.shared_start import SharedStart
 
-from ...waiting import until
+from ...support.waiting import until
 
 
 class Starts:

@@ -3,7 +3,7 @@
 import subprocess
 import sys
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 PROGRAM = """
 import os, signal, threading, time

@@ -22,8 +22,8 @@ from minikafka.protocol.api.api_versions import ApiVersionsResponse, FinalizedFe
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
+from ...support.waiting import until
 from ...transport.scripted_broker import API_VERSIONS, HANG_UP, METADATA, SILENCE, ScriptedBroker
-from ...waiting import until
 from ..cluster import Cluster
 
 NOBODY = ("127.0.0.1", 1)

@@ -22,6 +22,7 @@ from minikafka.protocol.api.create_topics import (
 from minikafka.protocol.api.delete_groups import DeleteGroupsResponse, DeleteGroupsResponseResult
 from minikafka.protocol.errors import ErrorCode
 
+from ...support.waiting import DEADLINE_MS, until
 from ...transport.scripted_broker import (
     FETCH,
     INIT_PRODUCER_ID,
@@ -30,7 +31,6 @@ from ...transport.scripted_broker import (
     PRODUCE,
     ScriptedBroker,
 )
-from ...waiting import DEADLINE_MS, until
 from ..cluster import Cluster, produce_with
 from ..coordination import FIND_COORDINATOR
 from ..scripted_group import (

@@ -15,8 +15,8 @@ from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError, UnknownTopicOrPartition
 from minikafka.protocol.topic_partition import TopicPartition
 
+from ...support.waiting import until
 from ...transport.scripted_broker import LIST_OFFSETS, METADATA, ScriptedBroker, response_to
-from ...waiting import until
 from ..cluster import Cluster, admin_at
 from ..coordination import network_at
 

@@ -8,8 +8,8 @@ from minikafka import AdminClient, Consumer, Producer, TopicPartition
 from minikafka.client.group import driver
 from minikafka.client.network import network, watch
 
+from ...support.waiting import DEADLINE_MS, until
 from ...transport.scripted_broker import API_VERSIONS, PRODUCE, SILENCE, ScriptedBroker
-from ...waiting import DEADLINE_MS, until
 from ..cluster import Cluster, produce_with
 from ..coordination import FIND_COORDINATOR, coordinated_by
 from ..scripted_group import JOIN_GROUP, ScriptedGroup, member_at, take

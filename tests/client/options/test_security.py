@@ -21,9 +21,9 @@ from minikafka import (
 )
 from minikafka.client.options.security_options import security_options_of
 
-from ...certificates import authority_pem, identity, server_context
+from ...support.certificates import authority_pem, identity, server_context
+from ...support.waiting import LOOK_EVERY_S, with_deadline
 from ...transport.secure_front import PASSWORD, USER, SecureFront
-from ...waiting import LOOK_EVERY_S, with_deadline
 
 SECRET = "s3cret"
 PLAIN = {

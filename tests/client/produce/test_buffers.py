@@ -18,7 +18,7 @@ from minikafka.protocol.errors import MessageTooLarge
 from minikafka.serializers import pure
 from minikafka.sync import AdminClient, Producer
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 TOPIC = "buffers"
 PARTITION_COUNT = 3

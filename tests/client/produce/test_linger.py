@@ -9,8 +9,8 @@ from minikafka import Producer, sync
 from minikafka.client.produce.accumulator import OPEN, BatchDelivery
 from minikafka.client.produce.linger import OVERLAP_MEMORY_MS, LoneCaller
 
+from ...support.waiting import DEADLINE_S
 from ...transport.scripted_broker import PRODUCE, SILENCE, ScriptedBroker
-from ...waiting import DEADLINE_S
 from ..cluster import Cluster, produce_with
 
 

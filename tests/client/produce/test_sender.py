@@ -20,6 +20,7 @@ from minikafka.protocol.errors import (
 )
 from minikafka.protocol.records import iterate, read_header
 
+from ...support.waiting import DEADLINE_S, until
 from ...transport.scripted_broker import (
     HANG_UP,
     INIT_PRODUCER_ID,
@@ -29,7 +30,6 @@ from ...transport.scripted_broker import (
     ScriptedBroker,
     response_to,
 )
-from ...waiting import DEADLINE_S, until
 from ..cluster import Cluster, batches_of, produce_with
 
 

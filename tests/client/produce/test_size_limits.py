@@ -9,7 +9,7 @@ from minikafka.client.network.retry_warnings import RetryWarnings
 from minikafka.protocol.errors import MessageTooLarge, NetworkException, UnknownTopicOrPartition
 from minikafka.transport.errors import LargeRequestLost
 
-from ...waiting import DEADLINE_S, until
+from ...support.waiting import DEADLINE_S, until
 
 MIB = 1 << 20
 OVERHEAD_BYTES = 74

@@ -11,7 +11,7 @@ from minikafka.client.produce.transaction import Transaction
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.protocol.topic_partition import TopicPartition
 
-from ...golden import scenes
+from ...support.golden import scenes
 
 COLUMN = 36
 

@@ -37,6 +37,7 @@ from minikafka.protocol.errors import (
 )
 from minikafka.protocol.topic_partition import TopicPartition
 
+from ...support.waiting import DEADLINE_MS, DEADLINE_S, until
 from ...transport.scripted_broker import (
     API_VERSIONS,
     HANG_UP,
@@ -46,7 +47,6 @@ from ...transport.scripted_broker import (
     ScriptedBroker,
     response_to,
 )
-from ...waiting import DEADLINE_MS, DEADLINE_S, until
 from ..coordination import FIND_COORDINATOR, coordinated_by, serve_up_to
 
 ADD_PARTITIONS, ADD_OFFSETS, END, OFFSET_COMMIT = 24, 25, 26, 28

@@ -35,8 +35,8 @@ from minikafka.tests.client.worker_handlers import (
     swap_tenant_later,
 )
 
-from ...waiting import DEADLINE_S, until
-from ..test_worker import consumer_of
+from ...support.waiting import DEADLINE_S, until
+from ..workers import consumer_of
 
 IN_PROCESS = pytest.mark.parametrize("concurrency", [Inline(), Threads(2)], ids=str)
 

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import json
 import uuid
-from collections.abc import AsyncGenerator
 from datetime import UTC, datetime
 from typing import Any
 from unittest import mock
@@ -31,8 +30,9 @@ from minikafka.client.delay.steps import PARKED, PARTITION_COUNT, STEP_COUNT, de
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.testing.broker import Broker
 
-from ...power_failure import lose_records
-from ...waiting import block_until, until
+from ...support.power_failure import lose_records
+from ...support.waiting import block_until, until
+from ..workers import working
 
 DAY_S = 24 * 3600
 DELAYS = delay_topic_of("t")
@@ -43,17 +43,6 @@ def worker_of(broker: Broker, handler: Any, group_id: str = "g", **options: Any)
     consumer = Consumer(bootstrap_servers=servers, group_id=group_id, auto_offset_reset="earliest")
     consumer.subscribe(pattern=".*t")  # The name of the delay topic matches too.
     return Worker(consumer, handler, clock=broker.clock, **options)
-
-
-@contextlib.asynccontextmanager
-async def working(worker: Worker) -> AsyncGenerator[Worker]:
-    async with worker:
-        run = asyncio.create_task(worker.run())
-        try:
-            yield worker
-        finally:
-            worker.stop()
-            await run
 
 
 def producer_of(broker: Broker, **options: Any) -> Producer:

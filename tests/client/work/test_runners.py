@@ -21,7 +21,7 @@ from minikafka.client.work.handler import CannotStartHandler, Handler, HandlerTi
 from minikafka.client.work.in_flight import Work
 from minikafka.client.work.runners import TURN_S, TaskRunner, ThreadRunner, make_runner, slots_of
 
-from ...waiting import DEADLINE_S, until
+from ...support.waiting import DEADLINE_S, until
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from minikafka.client.work.runners import make_runner
 from minikafka.client.work.starts import Starts
 from minikafka.tests.client.worker_handlers import misbehave, note_later
 
-from ...waiting import until
+from ...support.waiting import until
 
 ANSWER_LASTS_S = 1.5
 

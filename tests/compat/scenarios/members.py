@@ -15,11 +15,11 @@ from typing import Any, NamedTuple
 
 from minikafka import ErrorCode, KafkaError, RebalanceListener, TopicPartition, sync
 
-from ...clients import library
-from ...clients.confluent_client import confluent, for_librdkafka
 from ...kafka.apache_kafka import JAVA
 from ...kafka.json_program import JsonProgram
-from ...waiting import DEADLINE_S, block_until
+from ...support.adapters import library
+from ...support.adapters.confluent_client import confluent, for_librdkafka
+from ...support.waiting import DEADLINE_S, block_until
 
 POLL_MS = 100
 Config = dict[str, Any]

@@ -8,9 +8,9 @@ from uuid import uuid4
 
 from minikafka import ConfigChange, ConfigResource, NewTopic, sync
 
-from ...agreement import Cluster, create_topics
 from ...kafka.apache_kafka import GROUP_SETTINGS, ApacheKafka
-from ...waiting import block_until
+from ...support.agreement import Cluster, create_topics
+from ...support.waiting import block_until
 from .members import OURS, Client, Config, Consumer, ShareConsumer, Subscription
 
 HEARTBEAT_MS = 200

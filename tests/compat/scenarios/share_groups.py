@@ -5,7 +5,7 @@ from itertools import count
 
 from minikafka import ErrorCode, TopicPartition, sync
 
-from ...waiting import DEADLINE_MS, block_until
+from ...support.waiting import DEADLINE_MS, block_until
 from .members import Deliveries, ShareConsumer
 from .scene import Scene
 

@@ -38,7 +38,7 @@ CODE = (
 TESTS = (
     "tests/tasks",
     "tests/queue_sim",
-    "tests/outbox",
+    "tests/tasks/outbox",
     "tests/django_backend",
     "tests/client/test_worker*.py",
     "tests/client/test_recreated_topics.py",

@@ -1,100 +1,29 @@
 """The state and the purge of queues. tests/kafka runs these tests with Apache Kafka too."""
 
 import asyncio
-import itertools
-import json
-import time
-from collections.abc import AsyncIterator
 
 import pytest
 
 from minikafka import (
-    Consumer,
     DeadLetterTopic,
     ErrorCode,
     KafkaError,
     NewTopic,
     Producer,
-    ShareConsumer,
     Tasks,
     TopicPartition,
-    Worker,
 )
 from minikafka.client.reading import ScanProgress, read_range
 from minikafka.client.work.clock import REAL_CLOCK
 from minikafka.tasks.admin import admin as queues
-from minikafka.tasks.admin.admin import QueueAdmin
 from minikafka.tasks.admin.search import JobQuery, Search
-from minikafka.tasks.admin.state import NEW_LETTER_MS, QueueState
+from minikafka.tasks.admin.state import NEW_LETTER_MS
 from minikafka.tasks.formats.names import TASK_PREFIX
-from minikafka.transport.connector import PLAINTEXT
 
-from ...agreement import create_topics
-from ...waiting import DEADLINE_MS
-
-NUMBERS = itertools.count()
-DAY_S = 24 * 3600
-
-
-def now_ms() -> int:
-    return int(time.time() * 1000)
-
-
-def envelope(task: str, *args: object) -> bytes:
-    return json.dumps({"version": 1, "id": "0" * 32, "task": task, "args": args}).encode()
-
-
-class Shop:
-    """A topic with two partitions; its group has the same name."""
-
-    def __init__(self, servers: str, admin: QueueAdmin, prefix: str = "") -> None:
-        self.servers, self.admin = servers, admin
-        self.name = f"{prefix}queue-{next(NUMBERS)}"
-        create_topics(servers, NewTopic(self.name, 2, 1))
-
-    async def send(self, *values: bytes, **when: float) -> None:
-        async with Producer(bootstrap_servers=self.servers) as producer:
-            send = producer.send_later if "delay_s" in when else producer.send
-            for each in [await send(self.name, value, partition=0, **when) for value in values]:
-                await each
-
-    async def commit(self, offset: int, group: str | None = None) -> None:
-        await self.admin.alter_group_offsets(group or self.name, {(self.name, 0): offset})
-
-    def worker(self, handler, *, share: bool = False, **options) -> Worker:
-        common = {"bootstrap_servers": self.servers, "group_id": self.name}
-        consumer = (
-            ShareConsumer(self.name, **common)
-            if share
-            else Consumer(
-                self.name, **common, auto_offset_reset="earliest", enable_auto_commit=False
-            )
-        )
-        return Worker(consumer, handler, max_attempts=1, commit_interval_ms=20, **options)
-
-    async def state(self, **expected: object) -> QueueState:
-        """Return the state as soon as it has these values."""
-        while True:
-            if self.name in [each.group_id for each in await self.admin.list_queues(now_ms())]:
-                state = await self.admin.describe_queue(self.name, now_ms())
-                if all(getattr(state, name) == value for name, value in expected.items()):
-                    return state
-            await asyncio.sleep(0.05)
-
-    async def purge(self, *kinds: str) -> None:
-        await self.admin.purge(await self.admin.plan_purge(await self.state(), kinds))
-
-
-@pytest.fixture
-def servers(shared_broker) -> str:
-    return shared_broker.bootstrap_servers
-
-
-@pytest.fixture
-async def admin(servers) -> AsyncIterator[QueueAdmin]:
-    options = {"connector": PLAINTEXT, "request_timeout_ms": DEADLINE_MS}
-    async with QueueAdmin(bootstrap_servers=servers, **options) as admin:
-        yield admin
+from ...support.agreement import create_topics
+from ...support.queue_admin import DAY_S, Shop, envelope, now_ms
+from ...support.queue_admin import admin as admin
+from ...support.queue_admin import servers as servers
 
 
 @pytest.fixture

@@ -18,12 +18,10 @@ from minikafka.tasks.service.metrics import page
 from minikafka.tasks.worker import channel_rewrite
 from minikafka.tasks.worker.channel_rewrite import ChannelRewrite
 
-from ...waiting import until
-from . import test_admin
-from .test_admin import Shop, now_ms
-from .test_retry_now import WAIT_S, working
-
-admin, servers = test_admin.admin, test_admin.servers
+from ...support.queue_admin import WAIT_S, Shop, now_ms, working
+from ...support.queue_admin import admin as admin
+from ...support.queue_admin import servers as servers
+from ...support.waiting import until
 
 
 class Mail(Shop):

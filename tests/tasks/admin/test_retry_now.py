@@ -1,33 +1,22 @@
 """Retries that are found and made due. tests/kafka runs these tests with Apache Kafka too."""
 
-import asyncio
-import contextlib
 from datetime import timedelta
 
 import pytest
 
-from minikafka.tasks import Postpone, Queue, QueueWorker, Reject, Retry, current_attempt
+from minikafka.tasks import Postpone, Queue, Reject, Retry, current_attempt
 from minikafka.tasks.admin import admin as admin_module
 from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.tasks.formats.attempts import ATTEMPT_HEADER
 from minikafka.tasks.formats.names import TASK_PREFIX
 from minikafka.tasks.sending import close_senders
 
-from ...waiting import until
-from . import test_admin
-from .test_admin import Shop, envelope
+from ...support.queue_admin import WAIT_S, Shop, envelope, working
+from ...support.queue_admin import admin as admin
+from ...support.queue_admin import servers as servers
+from ...support.waiting import until
 
-admin, servers = test_admin.admin, test_admin.servers
-WAIT_S = 7000
 RETRY = {ATTEMPT_HEADER: b"2"}
-
-
-@contextlib.asynccontextmanager
-async def working(queue: Queue):
-    async with QueueWorker(queue) as worker:
-        running = asyncio.create_task(worker.run())
-        yield worker
-    await running
 
 
 async def test_retries_run_now_and_once_while_other_jobs_keep_their_times(servers, admin, request):

@@ -6,7 +6,7 @@ import pytest
 
 from minikafka.testing.node.clock import AdjustableClock, GroupTimers
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 HOUR_S = 3600.0
 

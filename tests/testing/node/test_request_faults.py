@@ -8,8 +8,8 @@ from minikafka.testing.node.request_faults import DelayFault, DisconnectFault, E
 
 from ...broker.handlers.following import follow
 from ...broker.in_process import LONG_WAIT_MS, batch_of, produce_request, serving
-from ...parts import parts_of
-from ...waiting import until
+from ...support.parts import parts_of
+from ...support.waiting import until
 
 
 def with_server(node):

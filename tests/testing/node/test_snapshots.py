@@ -10,7 +10,7 @@ from minikafka.testing.json_server import BadInput
 from minikafka.testing.node import clock, snapshots
 
 from ...broker.in_process import serving
-from ...parts import parts_of
+from ...support.parts import parts_of
 
 
 async def test_a_broker_handles_requests_again_when_its_records_are_not_replicated(monkeypatch):

@@ -9,7 +9,7 @@ from minikafka.tutorials.checker.search import WORLDS, search
 from minikafka.tutorials.checker.story import Story, as_html, as_text
 from minikafka.tutorials.stages import with_function_of
 
-from ... import effort
+from ...support import effort
 from .answers import CORRECT, MISTAKES, mistaken
 from .verdicts import contradicts_its_table
 

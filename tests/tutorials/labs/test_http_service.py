@@ -13,7 +13,7 @@ from minikafka.tutorials.labs.http_service import (
     parse,
 )
 
-from ...waiting import DEADLINE_S, until
+from ...support.waiting import DEADLINE_S, until
 
 REQUEST = b"POST /requests HTTP/1.1\r\nHost: lab\r\ncontent-length: 3\r\n\r\n042"
 

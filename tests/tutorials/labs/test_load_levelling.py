@@ -12,7 +12,7 @@ from minikafka.tutorials.labs.accounts import Report
 from minikafka.tutorials.labs.child import Child, ChildFailed
 from minikafka.tutorials.labs.load_levelling import Plan, Run
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 RATE = 200.0
 COUNT = 200

@@ -15,7 +15,7 @@ from minikafka.tutorials.labs.journal import ENTRY_BYTES, entries, pack
 from minikafka.tutorials.labs.work import COUNTS, PARTS, Handler, Kind, concurrency_of, share
 from minikafka.tutorials.labs.workers import KINDS
 
-from ...waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S
 
 
 def record(id: int) -> ConsumerRecord:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, FrameLocator, Page, expect
 
-from ...waiting import DEADLINE_MS
+from ...support.waiting import DEADLINE_MS
 from .visit import visit
 
 SITE = Path(__file__).parents[3] / "build/site"

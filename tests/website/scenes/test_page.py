@@ -15,9 +15,9 @@ from playwright.sync_api import FrameLocator, Locator, expect
 from minikafka.tutorials.checker.files import naive, solved
 from minikafka.website.scenes.build import PYODIDE
 
+from ...support.waiting import DEADLINE_MS
 from ...tutorials.checker.answers import mistaken
 from ...ui.browser import PROGRAM
-from ...waiting import DEADLINE_MS
 from .visit import PHONE, Site, visit
 
 pytestmark = [

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 
 from playwright.sync_api import Browser, Page, sync_playwright
 
+from ...support.waiting import DEADLINE_MS
 from ...ui.browser import ARGUMENTS, PROGRAM
-from ...waiting import DEADLINE_MS
 
 DESKTOP = {"width": 1366, "height": 900}
 PHONE = {"width": 390, "height": 844}

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from ....golden import Scene, scenes
+from ....support.golden import Scene, scenes
 from .script import play
 
 

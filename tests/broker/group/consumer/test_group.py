@@ -15,7 +15,7 @@ from minikafka.broker.group.records import modern_key
 from minikafka.protocol.assignors import MemberSubscription, assign_sticky
 from minikafka.protocol.consumer_protocol import decode_versioned
 
-from ....golden import Scene, scenes
+from ....support.golden import Scene, scenes
 from .script import Player, World, play
 
 

@@ -24,7 +24,7 @@ from minikafka.broker.group.share.group import ShareGroup
 from minikafka.broker.metadata.image import Image, TopicImage
 from minikafka.protocol.errors import Refusal
 
-from ....golden import Scene, scenes
+from ....support.golden import Scene, scenes
 
 SETTINGS = Settings(session_timeout_ms=10**9, heartbeat_interval_ms=5000, max_size=1000)
 

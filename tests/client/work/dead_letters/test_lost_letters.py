@@ -7,9 +7,9 @@ from minikafka.tasks.admin.admin import QueueAdmin
 from minikafka.tasks.formats.names import TASK_PREFIX, owned_by
 from minikafka.transport.connector import PLAINTEXT
 
-from ....power_failure import lose_records
-from ....waiting import DEADLINE_MS
-from .test_topic import Shop, listed, new_shop
+from ....support.dead_letters import Shop, listed, new_shop
+from ....support.power_failure import lose_records
+from ....support.waiting import DEADLINE_MS
 
 
 @pytest.fixture

@@ -16,42 +16,8 @@ from minikafka.client.work.partitions.ledger import Commits, WorkLedger
 from minikafka.client.work.partitions.transactions import WorkTransactions
 from minikafka.protocol.errors import ErrorCode
 
-from ....waiting import until
-
-P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
-
-
-def offsets_of(commits: Commits) -> dict[TopicPartition, int]:
-    return {name: each.offset for name, each in commits.items()}
-
-
-class Group:
-    """Replaces a consumer in a group: accepts, refuses or delays commits."""
-
-    group_id: str | None = "g"
-    bootstrap_servers = "broker.invalid:9092"
-
-    def __init__(self) -> None:
-        self.committed: list[dict[TopicPartition, int]] = []
-        self.refusals: list[Exception] = []
-        self.waits = False
-        self.topics = {"t"}
-        self.places = {P0: 6, P1: 6}
-
-    def subscription(self) -> set[str]:
-        return self.topics
-
-    def positions(self) -> dict[TopicPartition, int]:
-        return self.places
-
-    async def commit(self, offsets: Commits) -> None:
-        if self.waits:
-            await asyncio.sleep(3600)
-        if self.refusals:
-            raise self.refusals.pop()
-        self.committed.append(offsets_of(offsets))
-
-    def group_metadata(self) -> None: ...
+from ....support.waiting import until
+from .committing import P0, P1, Group, commits_of, offsets_of
 
 
 @pytest.fixture
@@ -65,11 +31,6 @@ def ledger() -> WorkLedger:
         assert work is not None
         ledger.done(work)
     return ledger
-
-
-def commits_of(group: Any, ledger: WorkLedger) -> tuple[WorkCommits, list[KafkaError]]:
-    refused: list[KafkaError] = []
-    return WorkCommits(group, ledger, refused.append), refused
 
 
 async def test_finish_commits_only_the_given_partitions(ledger):

@@ -21,9 +21,9 @@ from minikafka.client.work.partitions.finished import Finished, Span, decode, en
 from minikafka.client.work.partitions.ledger import WorkLedger
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
-from ....waiting import DEADLINE_S
-from ...test_worker import consumer_of
-from .test_commits import Group, commits_of, offsets_of
+from ....support.waiting import DEADLINE_S
+from ...workers import consumer_of
+from .committing import Group, commits_of, offsets_of
 
 P0 = TopicPartition("t", 0)
 ID = b"a" * 16

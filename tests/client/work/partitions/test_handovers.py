@@ -9,8 +9,8 @@ from minikafka import ConsumerRecord, NewTopic, Producer, Tasks, TopicPartition,
 from minikafka.client.work.partitions.handovers import Handovers
 from minikafka.client.work.partitions.ledger import WorkLedger
 
-from ....waiting import DEADLINE_S, until
-from ...test_worker import consumer_of
+from ....support.waiting import DEADLINE_S, until
+from ...workers import consumer_of
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
 

@@ -30,9 +30,9 @@ from minikafka.client.work.partitions.ledger import (
 )
 from minikafka.protocol.topic_partition import TopicPartition
 
-from .... import effort
-from ....golden import scenes
-from .test_commits import offsets_of
+from ....support import effort
+from ....support.golden import scenes
+from .committing import offsets_of
 
 P0, P1 = TopicPartition("t", 0), TopicPartition("t", 1)
 

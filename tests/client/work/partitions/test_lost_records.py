@@ -19,8 +19,8 @@ from minikafka import (
 from minikafka.client.errors import LogTruncation
 from minikafka.client.work.partitions.ledger import WorkLedger
 
-from ....power_failure import lose_records
-from ....waiting import DEADLINE_S, until
+from ....support.power_failure import lose_records
+from ....support.waiting import DEADLINE_S, until
 
 P0 = TopicPartition("t", 0)
 

@@ -2,13 +2,9 @@
 
 import pytest
 
-from minikafka.client.record import ShareRecord
 from minikafka.client.work.shares.in_flight import MAX_PROBE_RECORDS, SharesInFlight, ShareWork
 
-
-def delivered(offset: int, count: int = 1, topic_id: bytes = b"id") -> ShareWork:
-    record = ShareRecord.of(("t", 0, offset, -1, 0, b"key", b"", (), 0), count, topic_id)
-    return ShareWork(record, 0.0)
+from ....support.deliveries import delivered
 
 
 def new_queue(slots: int, max_in_flight: int = 100) -> tuple[SharesInFlight, list[ShareWork]]:

@@ -1,0 +1,1 @@
+"""Programs that install minikafka as users do, and try it."""

@@ -1,0 +1,168 @@
+"""Follow the README as a newcomer does: every command in order, in a fresh clone (`make readme`).
+
+    ```sh        a server is left running in the first terminal, until the next one starts; other
+                 commands are typed into the second terminal
+    ```console   typed into the second terminal: each `$ ` line, and the output that it must have
+    ```python    a program, run in the second terminal; if its first line is `# NAME.py`, it is
+                 saved under this name, for a worker that runs until it has handled a record
+    ```text      directly below a program, the output that it must have
+
+The first block is pasted as a whole, and must end with the output below it. A short `make burst`
+follows. The brokers use their default ports: 9092 to 9094 and 19092 to 19094 must be free.
+
+At the end, another project installs the clone with pip, and runs the example for pytest in
+docs/testing-with-minikafka.md.
+"""
+
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+BLOCK = re.compile(r"```(sh|console|python)\n(.*?)```", re.DOTALL)
+COMMAND = re.compile(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
+SERVERS = ("make run", "minikafka serve", "minikafka cluster")
+WORKER, HANDLED = "minikafka worker", "packed"
+FILE_NAME = re.compile(r"# (\w+\.py)\n")
+FIRST_SCREEN = re.compile(r"```sh\n([^`]*)```\n\n```text\n([^`]*)```")
+DEADLINE_S = 300.0
+END = "end of command"
+
+
+class Terminal:
+    """A shell that keeps its directory and environment from command to command."""
+
+    def __init__(self, directory: Path) -> None:
+        self._shell = subprocess.Popen(
+            ["bash"],
+            cwd=directory,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            process_group=0,
+        )
+        self._server = ""
+
+    def run(self, command: str) -> str:
+        """What the command prints; it must succeed."""
+        self._type(f"{command}\necho {END} $?")
+        lines = self._read(END)
+        assert lines.pop() == f"{END} 0\n", f"{command} failed:\n{''.join(lines)}"
+        return "".join(lines)
+
+    def start(self, server: str, ready: str = "ready") -> None:
+        """Return when the server says that it is ready."""
+        self._server = server
+        self._type(f"{server} &")
+        self._read(ready)
+
+    def stop(self) -> None:
+        """End the server cleanly, as Ctrl-C does; make waits for it, and ends with the signal."""
+        status = 128 + signal.SIGTERM if self._server.startswith("make") else 0
+        self.run(f"kill $!; wait $!; [ $? = {status} ]")
+
+    def close(self) -> None:
+        """End the shell."""
+        self._shell.communicate()
+
+    def _type(self, text: str) -> None:
+        assert self._shell.stdin is not None
+        self._shell.stdin.write(f"{text}\n")
+        self._shell.stdin.flush()
+
+    def _read(self, last: str) -> list[str]:
+        """The lines up to the one with this text."""
+        give_up = threading.Timer(DEADLINE_S, self._shell.kill)
+        give_up.start()
+        lines: list[str] = []
+        assert self._shell.stdout is not None
+        for line in self._shell.stdout:
+            lines.append(line)
+            if last in line:
+                give_up.cancel()
+                return lines
+        raise AssertionError(f"the shell ended: {''.join(lines)}")
+
+
+def follow(text: str, directory: Path) -> None:
+    """Run every block of the README."""
+    subprocess.run(["git", "clone", "--quiet", ROOT, directory / "minikafka"], check=True)
+    first = Terminal(directory / "minikafka")
+    second = Terminal(directory / "minikafka")
+    is_serving = False
+    screen = FIRST_SCREEN.match(text, text.index("```"))
+    assert screen, "the first block has no output"
+    output = first.run(f"{{ {screen[1]}}} < /dev/null")
+    assert output.endswith(screen[2]), output
+    first.run('make burst ARGS="--rate 500 --seconds 1"')
+    for kind, block in BLOCK.findall(text, screen.end()):
+        if kind == "sh":
+            for line in block.splitlines():
+                print(f"$ {line}", flush=True)
+                command = line.partition("#")[0].strip()
+                if command.startswith(SERVERS):
+                    if is_serving:
+                        first.stop()
+                    first.start(command)
+                    is_serving = True
+                elif command.startswith(WORKER):
+                    second.start(command, HANDLED)
+                    second.stop()
+                else:
+                    second.run(command)
+            continue
+        if kind == "python" and (name := FILE_NAME.match(block)):
+            folder = Path(second.run("pwd").strip())
+            assert not (folder / ".git").exists(), "the reader is still in the clone"
+            (folder / name[1]).write_text(block)
+            continue
+        if kind == "python":
+            output = second.run(f"python - <<'END OF PROGRAM'\n{block}\nEND OF PROGRAM")
+            assert output, f"prints nothing:\n{block}"
+            if f"{block}```\n\n```text" in text:
+                assert f"```text\n{output}```" in text, output
+            print(output, end="", flush=True)
+            continue
+        for command, expected in COMMAND.findall(block):
+            print(f"$ {command}", flush=True)
+            output = second.run(command)
+            assert sorted(output.splitlines()) == sorted(expected.splitlines()), output
+    if is_serving:
+        first.stop()
+    for terminal in (first, second):
+        terminal.close()
+
+
+def test_another_project(directory: Path) -> None:
+    """Run the first test of the page about tests, in a project that installs the clone."""
+    page = (ROOT / "docs/testing-with-minikafka.md").read_text()
+    kind, program = BLOCK.search(page, page.index("\n## pytest\n")).groups()
+    assert kind == "python"
+    project = directory / "project"
+    project.mkdir()
+    (project / "test_orders.py").write_text(program)
+    python = project / ".venv/bin/python"
+    install = [python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "pytest"]
+    for command in (
+        [sys.executable, "-m", "venv", ".venv"],
+        [*install, directory / "minikafka"],
+        [python, "-m", "pytest"],
+    ):
+        subprocess.run(command, cwd=project, check=True, timeout=DEADLINE_S)
+
+
+def main() -> None:
+    """Follow the README in a temporary folder."""
+    with tempfile.TemporaryDirectory() as directory:
+        follow((ROOT / "README.md").read_text(), Path(directory))
+        test_another_project(Path(directory))
+    print("every command of the README works")
+
+
+if __name__ == "__main__":
+    sys.exit(main())
