@@ -1,27 +1,21 @@
 """Fixtures that many tests share."""
 
-import functools
 import gc
-import inspect
 import logging
-import os
 import signal
 import warnings
 from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
+from hypothesis import settings
 
 from minikafka import NewTopic
 from minikafka.client.network import retry_log
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 
-from .support import effort
-from .support.parallel import FilesInOrder, SimulationsFirst, sort_by_duration
-from .support.quick import MARKER, QuickRun, passed_in_quick_run, shortened
-from .support.waiting import with_deadline
+from .support import effort, tiers
 
 DEFAULT_LEVELS = {"": logging.WARNING, "minikafka": 0, "minikafka.client": 0}
 
@@ -30,68 +24,17 @@ collect_ignore = ["ecosystem"]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Declare the options that choose the tests and their effort."""
-    parser.addoption("--quick", action="store_true", help="leave out tests that start a process")
-    parser.addoption("--all-examples", action="store_true", help="do not shorten a quick run")
-    parser.addoption("--after-quick", action="store_true", help="leave out what such a run passed")
-    parser.addoption("--full", action="store_true", help="all variants and all random examples")
-    parser.addoption("--long", action="store_true", help="--full, a new seed, and no time limit")
+    """Declare the option for the long tier."""
+    parser.addoption("--long", action="store_true", help="also the long tests, and all examples")
 
 
+@pytest.hookimpl(tryfirst=True)  # before Hypothesis applies --hypothesis-profile
 def pytest_configure(config: pytest.Config) -> None:
-    """Set up a quick run, and let SIGINT work in a background job of a shell and its children."""
-    config.addinivalue_line("markers", f"{MARKER}: --quick does not try this test")
-    config.addinivalue_line("markers", "long: a variant that only --full and --long run")
-    config.addinivalue_line("markers", "long_except(*ids): all other variants are long")
-    effort.is_long = config.getoption("long")
-    effort.is_full = effort.is_long or config.getoption("full")
-    if config.getoption("quick"):
-        config.pluginmanager.register(QuickRun(has_all_examples=config.getoption("all_examples")))
-    if hasattr(config, "workerinput"):
-        config.pluginmanager.register(SimulationsFirst())
+    """Set up the tiers, and let SIGINT work in a background job of a shell and its children."""
+    effort.register_profiles()
+    settings.load_profile("long" if config.getoption("long") else "short")
+    config.pluginmanager.register(tiers)
     signal.signal(signal.SIGINT, signal.default_int_handler)
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print how to repeat a long run."""
-    if effort.is_long:
-        terminalreporter.write_line(f"MINIKAFKA_SEED={effort.seed()}")
-
-
-def pytest_pycollect_makemodule(module_path: Path) -> None:
-    """Configure Hypothesis before the first module that uses it is imported."""
-    if b"hypothesis" in module_path.read_bytes():
-        configure_hypothesis()
-
-
-@functools.cache
-def configure_hypothesis() -> None:
-    """Let no test fail because the machine is busy: an example may take any time.
-
-    The examples are the same in each run, except in `make sequences`, which tries new ones.
-    So Hypothesis must not mix in the constants of our modules: which of them are imported depends
-    on the other tests of the process. It would also parse them all, for several seconds.
-
-    With HYPOTHESIS_SHRINK=0, as in CI, Hypothesis reports the first failing example: the search for
-    a smaller one takes up to five minutes for each failure.
-    """
-    from hypothesis import HealthCheck, Phase, settings  # Most runs of a single file do without.
-    from hypothesis.internal.conjecture import providers
-
-    if not effort.has_chosen_examples():
-        providers.is_local_module_file = lambda _: False
-
-    phases = set(Phase)
-    if os.environ.get("HYPOTHESIS_SHRINK") == "0":
-        phases -= {Phase.shrink, Phase.explain}
-    settings.register_profile(
-        "any machine",
-        deadline=None,
-        derandomize=not effort.has_chosen_examples(),
-        suppress_health_check=[HealthCheck.too_slow],
-        phases=phases,
-    )
-    settings.load_profile("any machine")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -104,39 +47,6 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
         gc.freeze()
         gc.set_threshold(10_000)  # With the default of 700, it takes a tenth of a run.
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_pycollect_makeitem() -> Generator[None, object, object]:
-    """Mark the long variants of a test function, before the command line selects among them."""
-    made = yield
-    if isinstance(made, list) and made and isinstance(made[0], pytest.Function):
-        effort.mark_long_variants(made)
-    return made
-
-
-@pytest.hookimpl(trylast=True)  # after Hypothesis has marked its tests
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Leave out the tests that this run does not want, and begin with the longest."""
-    done = passed_in_quick_run(config) if config.getoption("after_quick") else set[str]()
-    wanted = [
-        item
-        for item in items
-        if item.nodeid not in done and (effort.is_full or not item.get_closest_marker("long"))
-    ]
-    if effort.is_quick:
-        wanted = shortened(wanted)
-    config.hook.pytest_deselected(items=[*set(items) - set(wanted)])
-    items[:] = wanted
-    if not effort.has_chosen_examples():
-        effort.reduce_examples(items)
-    sort_by_duration(items)
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> FilesInOrder | None:
-    """Let `--dist loadfile` keep the order of the files."""
-    return FilesInOrder(config, log) if config.getoption("dist") == "loadfile" else None
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -181,14 +91,6 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", ResourceWarning)
             gc.collect()
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_call(item: pytest.Item) -> None:
-    """Let no async test wait forever."""
-    is_async = isinstance(item, pytest.Function) and inspect.iscoroutinefunction(item.obj)
-    if is_async and not effort.is_long and not item.get_closest_marker("hypothesis"):
-        item.obj = with_deadline(item.obj)
 
 
 @pytest.fixture(autouse=True)

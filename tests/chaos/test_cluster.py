@@ -6,7 +6,7 @@ A test run takes the first three faults, on one cluster. MINIKAFKA_CHAOS=N (`mak
 fault N times in a row, on a cluster of its own; MINIKAFKA_CHAOS_MINUTES=N takes random faults on
 one cluster for so long. Each test prints one line of figures.
 
-Disks are replaced in a test of their own: two with --full, and with MINIKAFKA_CHAOS each of the
+Disks are replaced in a test of their own: two with --long, and with MINIKAFKA_CHAOS each of the
 three twice, in both flush modes.
 """
 

@@ -42,7 +42,7 @@ from minikafka.transport.connector import Connector
 
 from ..support import effort
 from ..support.certificates import authority_pem, server_context
-from ..support.waiting import until, with_deadline
+from ..support.waiting import until
 
 LIMIT = {"max.message.bytes": "100000"}
 CONFIGS = LIMIT | {"min.insync.replicas": "1", "flush.messages": "1000"}
@@ -296,7 +296,6 @@ SHORT = [
     "a_proxy_has_no_broker-letter-share",
 )
 @pytest.mark.parametrize("row", effort.variants(CASES, *SHORT), ids="-".join)
-@with_deadline
 async def test_the_worker_goes_on_and_the_job_arrives_once(cluster, monkeypatch, row):
     failure, task, kind = row
     monkeypatch.setattr(supervisor, "MAX_BACKOFF_S", 0.05)

@@ -83,7 +83,7 @@ def all_cases(*roles: str) -> list[Case]:
 def cases_to_run(*roles: str) -> Sequence[Case]:
     """Return all cases in a long run, and otherwise a sample."""
     cases = all_cases(*roles)
-    return cases if effort.is_long else sample(cases)
+    return cases if effort.is_long() else sample(cases)
 
 
 def sample(cases: list[Case]) -> list[Case]:

@@ -23,7 +23,7 @@ NEED_PROTOC = ("protobuf_schemas", "framed_values")
 every_target = pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=pytest.mark.starts_process) if name in NEED_PROTOC else name
+        pytest.param(name, marks=pytest.mark.slow) if name in NEED_PROTOC else name
         for name in TARGETS
     ],
 )
@@ -42,7 +42,7 @@ def test_a_target_keeps_its_promises_on_changed_inputs(name):
 
 
 @every_target
-@settings(max_examples=100, deadline=None, database=None)
+@settings(max_examples=effort.scaled(100), database=None)
 @given(data=st.binary(max_size=400))
 def test_a_target_keeps_its_promises_on_any_bytes(name, data):
     with runner.silenced():

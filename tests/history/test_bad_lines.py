@@ -12,6 +12,7 @@ from minikafka.history.check import check
 from minikafka.history.event import MalformedHistory, format_event, parse_events
 from minikafka.history.evidence import Promises
 
+from ..support import effort
 from .model import Model
 from .scenes import did, history
 
@@ -44,7 +45,7 @@ def replaced(value: Any, random: Random, new: Any) -> Any:
     return new
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=effort.scaled(200))
 @given(st.integers(0, 2**32), ANYTHING)
 def test_a_damaged_history_is_checked_or_rejected(seed, new):
     random = Random(seed)

@@ -16,6 +16,7 @@ from minikafka.history.check import check
 from minikafka.history.event import Event
 from minikafka.history.evidence import Promises
 
+from ..support import effort
 from .model import Model
 
 DRAINED = Promises(is_drained=True)
@@ -164,7 +165,7 @@ FAULTS: list[tuple[Fault, set[str]]] = [
 ]
 
 
-@settings(max_examples=150, deadline=None)
+@settings(max_examples=effort.scaled(150))
 @given(st.integers(0, 2**32), st.integers(0, 150))
 def test_a_correct_queue_has_no_violations(seed, steps):
     report = check(Model(Random(seed), steps).events, DRAINED)
@@ -172,7 +173,7 @@ def test_a_correct_queue_has_no_violations(seed, steps):
 
 
 @pytest.mark.parametrize(("fault", "expected"), FAULTS, ids=[each.__name__ for each, _ in FAULTS])
-@settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.filter_too_much])
+@settings(max_examples=effort.scaled(60), suppress_health_check=[HealthCheck.filter_too_much])
 @given(st.integers(0, 2**32))
 def test_an_injected_fault_is_found(fault, expected, seed):
     random = Random(seed)

@@ -69,7 +69,7 @@ def cases(cluster: str) -> list[Case]:
         for scenario in SCENARIOS
         for client in ("java", "confluent", "minikafka")
     )
-    return [each for each in every if each.applies and (effort.is_long or each.is_in_short_run)]
+    return [each for each in every if each.applies and (effort.is_long() or each.is_in_short_run)]
 
 
 @pytest.fixture(scope="module")

@@ -19,7 +19,9 @@ SHARE_GROUPS = "consumer.group.ShareGroupCommand"
 Tool = Callable[..., list[str]]
 
 
-@pytest.fixture(scope="module", params=["minikafka", "kafka"] if effort.is_long else ["minikafka"])
+@pytest.fixture(
+    scope="module", params=["minikafka", "kafka"] if effort.is_long() else ["minikafka"]
+)
 def nodes(request: pytest.FixtureRequest):
     if request.param == "kafka":
         yield request.getfixturevalue("kafka_with_groups")

@@ -25,7 +25,7 @@ from minikafka.ui.process import UiProcess
 from ..cli import conftest as commands
 from ..support.applications import TOPIC_SHOP
 from ..support.certificates import identity
-from ..support.waiting import DEADLINE_S, block_until, with_deadline
+from ..support.waiting import DEADLINE_S, block_until
 from ..transport.requests import FOR_EVER_MS, error_of
 from .secure_listeners import PASSWORDS, STRANGER, USER, SecureListeners, add_scram_users, token
 
@@ -93,7 +93,6 @@ async def test_each_wrong_setting_has_its_own_error(secure, apache_kafka):
         assert type(await error_of(**options)) is expected
 
 
-@with_deadline
 async def test_records_keep_their_order_while_sessions_are_renewed(secure, monkeypatch):
     connections, authenticate = [], Login.authenticate
 
@@ -111,7 +110,6 @@ async def test_records_keep_their_order_while_sessions_are_renewed(secure, monke
     assert [(await each).offset for each in deliveries] == list(range(len(deliveries)))
 
 
-@with_deadline
 async def test_a_missing_permission_reaches_the_caller_without_retries(secure):
     options = secure.options(sasl_plain_username=STRANGER, request_timeout_ms=FOR_EVER_MS)
     producing = options | {"max_block_ms": FOR_EVER_MS, "delivery_timeout_ms": 2 * FOR_EVER_MS}

@@ -50,12 +50,14 @@ COPIED = (
 PACKAGE = "minikafka"
 CONTROL = "(the control: no mistake at all)"
 PYTEST = (sys.executable, "-m", "pytest", "-x", "--assert=plain", "-p", "no:cacheprovider")
-PLUGINS = ("--disable-plugin-autoload", "-p", "asyncio", "-p", "hypothesispytest")
+PLUGINS = ("--disable-plugin-autoload", "-p", "asyncio", "-p", "hypothesispytest", "-p", "timeout")
 """The others take longer to load than most mistakes take to be found."""
 DEADLINE_S = 1800
 """The control runs the tests of all mutants in one process, which takes several minutes."""
 PATIENCE = {"TESTS_DEADLINE_S": "20"}
 """Some mistakes let a test wait until its deadline. The control has the usual one."""
+TEST_LIMIT_S = 90
+"""Other mistakes let a test wait forever."""
 SIMULATIONS = {
     "--sim": "tests/sim/test_world.py::test_no_seed_finds_a_violation_of_transactions",
     "--sim-queue": "tests/queue_sim/test_seeds.py::test_no_seed_finds_a_violation",
@@ -100,7 +102,7 @@ def run_tests(
             path = copy / mutation.path
             path.write_text(mutation.apply(path.read_text()))
         return subprocess.run(
-            [*PYTEST, *PLUGINS, "--full", *arguments],
+            [*PYTEST, *PLUGINS, "--long", *arguments],
             cwd=copy,
             env={**os.environ, **environment, "PYTHONPATH": parent},
             capture_output=True,
@@ -119,7 +121,9 @@ def run(mutation: Mutation) -> Outcome:
         "MINIKAFKA_QUEUE_SEEDS": str(SIMULATION_SEEDS),
         "MINIKAFKA_SIM_SECONDS": str(SIMULATION_S),
     }
-    done = run_tests([mutation], mutation.tests, environment)
+    is_simulation = set(mutation.tests) <= set(SIMULATIONS.values())
+    limit_s = 0 if is_simulation or mutation.name == CONTROL else TEST_LIMIT_S
+    done = run_tests([mutation], [f"--timeout={limit_s}", *mutation.tests], environment)
     verdict = VERDICTS.get(done.returncode, "BROKEN")
     return Outcome(mutation, verdict, time.perf_counter() - started, done.stdout + done.stderr)
 

@@ -14,7 +14,7 @@ def test_a_mutation_fits_the_code_and_names_tests_that_exist(mutation: Mutation)
     source = (ROOT / mutation.path).read_text()
     mutated = mutation.apply(source)
     assert mutated != source
-    if effort.is_full:
+    if effort.is_long():
         assert ast.dump(ast.parse(mutated)) != ast.dump(ast.parse(source))
     assert mutation.path.split("/")[0] in COPIED
     for test in mutation.tests:

@@ -283,7 +283,7 @@ def test_kio_agrees_on_messages_with_all_fields(versions):
 
 
 @every_message
-@settings(max_examples=8, deadline=None, database=None)
+@settings(max_examples=effort.scaled(8), database=None)
 @given(random=st.randoms(use_true_random=True))
 def test_kio_agrees_on_random_messages(versions, random):
     for case in versions:

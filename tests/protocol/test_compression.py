@@ -24,13 +24,14 @@ from minikafka.protocol.compression import (
 )
 from minikafka.protocol.primitives import ProtocolError
 
+from ..support import effort
+
 CODECS = list(CompressionType)
 MIB = 1024 * 1024
 NOISE = random.Random(1).randbytes(MIB)
 
 
 @given(st.sampled_from(CODECS), st.binary(max_size=5000), st.integers(1, 40))
-@settings(max_examples=100, deadline=None)
 def test_round_trip(codec, data, times):
     data *= times
     assert bytes(decompress(codec, memoryview(compress(codec, memoryview(data))))) == data
@@ -134,7 +135,7 @@ def test_a_higher_level_compresses_better(codec, levels):
 
 
 @given(st.binary(max_size=200_000))
-@settings(max_examples=20, deadline=None)
+@settings(max_examples=effort.scaled(20))
 @example(b"")
 @example(b"x" * 32 * 1024)
 @example(b"x" * (32 * 1024 + 1))
@@ -197,7 +198,7 @@ def test_a_decompression_bomb_of_a_gibibyte_uses_limited_memory(name):
 
 
 @given(st.sampled_from(CODECS[1:]), st.binary(max_size=300), st.integers(0, 10_000), st.binary())
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=effort.scaled(300))
 def test_hostile_bytes_raise_only_protocol_errors(codec, data, position, noise):
     good = bytearray(compress(codec, data))
     position %= len(good) + 1

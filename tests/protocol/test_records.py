@@ -39,6 +39,8 @@ from minikafka.protocol.records import (
     validate_batch,
 )
 
+from ..support import effort
+
 with warnings.catch_warnings():
     warnings.simplefilter("ignore")  # kafka-python uses a deprecated function.
     kafka_python = import_module("kafka.record.default_records")
@@ -73,7 +75,6 @@ def _patched(batch: bytes | bytearray, position: int, layout: str, value: int) -
 
 
 @given(RECORDS, st.sampled_from(CODECS), st.integers(0, 2**60), st.integers(-1, 2**31 - 1))
-@settings(max_examples=100, deadline=None)
 def test_round_trip(records, codec, base_offset, epoch):
     batch = build_batch(records, codec, base_offset, epoch)
     header = read_header(batch)
@@ -86,7 +87,7 @@ def test_round_trip(records, codec, base_offset, epoch):
 
 
 @given(RECORDS)
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=effort.scaled(60))
 def test_kio_reads_batches_of_minikafka(records):
     batch = build_batch(records)
     theirs, size_bytes = read_batch(bytes(batch), 0)
@@ -103,7 +104,7 @@ def test_kio_reads_batches_of_minikafka(records):
 
 
 @given(RECORDS)
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=effort.scaled(60))
 def test_kio_writes_the_same_bytes(records):
     # Use whole seconds, because kio converts timestamps to floats, which loses milliseconds.
     records = [one._replace(timestamp=one.timestamp // 1000 * 1000) for one in records]
@@ -394,7 +395,7 @@ def test_an_incomplete_batch_at_the_end_of_a_fetch_response_is_omitted():
 
 
 @given(st.data())
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=effort.scaled(400))
 def test_hostile_records_raise_only_protocol_errors(data):
     codec = data.draw(st.sampled_from(CODECS))
     batch = build_batch([Record(0, 1000, b"key", b"value", (("h", b"x"),))] * 3, codec)
@@ -406,7 +407,7 @@ def test_hostile_records_raise_only_protocol_errors(data):
 
 
 @given(st.binary(max_size=60), st.integers(0, 5))
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=effort.scaled(400))
 def test_hostile_bodies_raise_only_protocol_errors(body, count):
     batch = bytearray(BATCH[:61]) + body
     struct.pack_into(">i", batch, 8, len(batch) - 12)

@@ -11,6 +11,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ..kafka.json_program import JsonProgram, ProgramError
+from ..support import effort
 from ..support.registries import call, record
 from .schemas import field
 
@@ -114,7 +115,7 @@ def register(url: str, reference: str, text: str) -> tuple[str, int, list[dict]]
     return subject, call(url, f"POST /subjects/{subject}/versions", body).body["id"], references
 
 
-@settings(max_examples=120)
+@settings(max_examples=effort.scaled(120))
 @given(st.data())
 def test_what_java_prints_for_a_registered_file_finds_its_version(java, registry, data):
     author = Author(data.draw)

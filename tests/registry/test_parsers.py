@@ -15,7 +15,7 @@ ENDLESS = {
     "schema": json.dumps(PATTERN | {"properties": {"a" * 60 + "b": {}}}),
 }
 
-pytestmark = pytest.mark.starts_process
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

@@ -81,7 +81,7 @@ class CrashSample:
         """Run seeds until enough states are checked, and fail the test if any is bad."""
         states, found = 0, list[str]()
         for seed in count(effort.seed(0)):
-            sample = cls(seed, effort.reduced(20) / 100).run()
+            sample = cls(seed, effort.scaled(20) / 100).run()
             states += sample.states
             found += map(str, sample.failures)
             if states >= wanted_states or len(found) > MAX_SHOWN:

@@ -30,7 +30,7 @@ WAYS = (Way.KILLED, Way.NOTHING, Way.SUBSET)
 COMPARED = (Way.KILLED, Way.NOTHING, Way.EVERYTHING)
 """Two disks are the same if their current, durable and pending data are."""
 MAX_CALLS = 3000
-QUICK_STRIDE = 7
+SHORT_STRIDE = 5
 STRIDE_OF_ANY = 7
 """If all later calls fail too, testing every seventh call is sufficient."""
 
@@ -62,7 +62,7 @@ def name_of(fault: tuple[str, int, int, bool]) -> str:
 def faults(fault: tuple[str, int, int, bool]) -> Iterator[Fault]:
     """Yield the fault for the first call, the second, and so on, until a run has fewer calls."""
     kind, error, room_bytes, stays = fault
-    stride = (STRIDE_OF_ANY if kind == ANY else 1) * min(effort.divisor(), QUICK_STRIDE)
+    stride = (STRIDE_OF_ANY if kind == ANY else 1) * (1 if effort.is_long() else SHORT_STRIDE)
     for nth in range(1, MAX_CALLS, stride):
         each = Fault(kind, nth, error, stays, room_bytes)
         yield each

@@ -98,7 +98,7 @@ def test_a_crash_leaves_exactly_one_valid_list_of_voters():
         disk.on_operation = lambda: states.extend(crash(disk, way, random) for way in Way)
         await grow(first)
         seen = set()
-        for first.disk in states[:: 1 if effort.is_long else 7]:
+        for first.disk in states[:: 1 if effort.is_long() else 7]:
             is_grown = await starts(first, 3)
             assert await starts(first, 1) != is_grown
             assert await grow(first) != is_grown

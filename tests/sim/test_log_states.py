@@ -40,7 +40,7 @@ REGRESSIONS = (1, 4, 9, 21)
 
 def sample(seed: int, flush: str) -> Sample:
     """Check the states of one seed; also called in worker processes."""
-    return Sample(seed, flush, choices=effort.reduced(len(log_states.WAYS))).run()
+    return Sample(seed, flush, choices=effort.scaled(len(log_states.WAYS))).run()
 
 
 def samples(flush: str, wanted: int) -> Iterator[Sample]:

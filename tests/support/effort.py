@@ -1,102 +1,62 @@
-"""How many variants and random examples the tests try, and which ones.
+"""How many random examples the tests try: all with `pytest --long`, and otherwise a fifth.
 
-    run                 variants    random examples
-    make test-quick     fewer       a tenth
-    make test           some        a fifth
-    --full, --long      all         all
-
-A test with the marker `long` is left out of the first two. `variants` and the marker `long_except`
-leave out some parameters of a test. The patterns of the marker match the ids in brackets, so it
-also serves for parameters of fixtures and for combinations:
-
-    @pytest.mark.long_except("confluent-*", "kcat-gzip")
+The active profile of Hypothesis holds that share, also for tests that do not use Hypothesis.
 """
 
 import os
-import time
 from collections.abc import Iterable, Sequence
-from fnmatch import fnmatchcase
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import pytest
+from hypothesis import HealthCheck, Phase, settings
+from hypothesis.internal.conjecture import providers
 
-QUICK_DIVISOR = 10
-DEFAULT_DIVISOR = 5
-_NEW_SEED = time.time_ns() % 1_000_000
+ALL_EXAMPLES = 100
 
 T = TypeVar("T")
 
-is_quick = False
-"""Whether pytest runs with --quick, see quick.py."""
-is_full = True
-"""Whether pytest runs with --full or --long. Other programs always make the full effort."""
-is_long = False
-"""Whether pytest runs with --long, as in `make chaos`."""
+
+def register_profiles() -> None:
+    """Register `short` and `long`, with the same examples in each run, and `new` with new ones."""
+    # Hypothesis would mix in the constants of those of our modules that happen to be imported.
+    providers.is_local_module_file = lambda _: False
+    phases = set(Phase)
+    if os.environ.get("HYPOTHESIS_SHRINK") == "0":  # Shrinking takes up to five minutes.
+        phases -= {Phase.shrink, Phase.explain}
+    base = settings(
+        deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow], phases=phases
+    )
+    new_examples = int(os.environ.get("MINIKAFKA_EXAMPLES", ALL_EXAMPLES))
+    settings.register_profile("short", base, max_examples=ALL_EXAMPLES // 5)
+    settings.register_profile("long", base, max_examples=ALL_EXAMPLES)
+    settings.register_profile("new", base, max_examples=new_examples, derandomize=False)
 
 
-def divisor() -> int:
-    """Return the number by which this run divides the random examples."""
-    return QUICK_DIVISOR if is_quick else 1 if is_full else DEFAULT_DIVISOR
+def is_long() -> bool:
+    """Return whether this run tries all examples, as every program other than pytest does."""
+    return settings.default.max_examples >= ALL_EXAMPLES
+
+
+def scaled(count: int) -> int:
+    """Return this run's share of a number of random examples, rounded up."""
+    return -(-count * settings.default.max_examples // ALL_EXAMPLES)
 
 
 def rounds(variable: str, count: int) -> int:
     """Return the number in an environment variable, or this run's share of `count`."""
-    return int(os.environ[variable]) if variable in os.environ else reduced(count)
-
-
-def reduced(count: int) -> int:
-    """Return this run's share of a number of random examples, rounded up."""
-    return -(-count // divisor())
+    return int(os.environ.get(variable, scaled(count)))
 
 
 def sample(cases: Sequence[T]) -> Sequence[T]:
     """Return this run's share of the cases, from the first one on."""
-    return cases[:: divisor()]
+    return cases if is_long() else cases[::5]
 
 
 def variants(cases: Iterable[T], *kept: T) -> list[object]:
-    """Return parameters of a test, of which only a long run has others than the `kept` ones."""
+    """Return the parameters of a test, and mark all but the `kept` ones as long."""
     return [each if each in kept else pytest.param(each, marks=pytest.mark.long) for each in cases]
 
 
 def seed(default: int = 1) -> int:
-    """Return MINIKAFKA_SEED, or the default; only a long run takes a new seed each time."""
-    return int(os.environ.get("MINIKAFKA_SEED", _NEW_SEED if is_long else default))
-
-
-def has_chosen_examples() -> bool:
-    """Whether a variable sets the number of examples for Hypothesis, as in `make sequences`."""
-    return any(name.endswith("_EXAMPLES") for name in os.environ)
-
-
-def mark_long_variants(tests: Sequence[pytest.Function]) -> None:
-    """Apply the marker `long_except` to the variants of one test function.
-
-    Raises ValueError for a pattern that matches none, because the test would silently be left out.
-    """
-    marker = tests[0].get_closest_marker("long_except")
-    if marker is None:
-        return
-    kept = set[pytest.Function]()
-    for pattern in marker.args:
-        matches = {each for each in tests if fnmatchcase(each.callspec.id, pattern)}
-        if not (matches or is_quick or is_full):  # These runs may have other parameters.
-            raise ValueError(f"{tests[0].originalname} has no variant {pattern!r}")
-        kept |= matches
-    for each in set(tests) - kept:
-        each.add_marker("long")
-
-
-def reduce_examples(items: Iterable[pytest.Item]) -> None:
-    """Give the tests of Hypothesis this run's share of their examples."""
-    owners = {_owner_of_settings(item) for item in items if item.get_closest_marker("hypothesis")}
-    for owner, name in owners:
-        settings = getattr(owner, name)
-        setattr(owner, name, type(settings)(settings, max_examples=reduced(settings.max_examples)))
-
-
-def _owner_of_settings(item: Any) -> tuple[object, str]:
-    """Return the object and the attribute in which Hypothesis keeps the settings of a test."""
-    if item.name == "runTest":  # a state machine
-        return item.cls, "settings"
-    return item.function, "_hypothesis_internal_use_settings"
+    """Return MINIKAFKA_SEED, or the default."""
+    return int(os.environ.get("MINIKAFKA_SEED", default))

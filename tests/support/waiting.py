@@ -8,11 +8,10 @@ test that has already failed, so it is long enough for the slowest machine.
 """
 
 import asyncio
-import functools
 import os
 import signal
 import time
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Callable, Generator
 from contextlib import contextmanager, suppress
 from typing import TypeVar
 
@@ -26,7 +25,6 @@ from minikafka.sync import AdminClient
 
 DEADLINE_S = float(os.environ.get("TESTS_DEADLINE_S", "120"))
 DEADLINE_MS = round(1000 * DEADLINE_S)
-TEST_DEADLINE_S = 3 * DEADLINE_S
 LOOK_EVERY_S = 0.02
 IDLE_S = 0.0003
 MAX_ATTEMPTS = 5
@@ -43,34 +41,6 @@ async def until(condition: Callable[[], object]) -> None:
             if not getattr(loop, "_ready", True):  # The loop is idle: leave the core to others.
                 time.sleep(IDLE_S)
             await asyncio.sleep(0)
-
-
-def with_deadline(test: Callable[..., Awaitable[T]]) -> Callable[..., Awaitable[T]]:
-    """Limit a whole async test, so that its own loops need no deadline.
-
-    The traceback of the TimeoutError shows where the test was waiting.
-    """
-
-    @functools.wraps(test)
-    async def limited(*arguments: object, **fixtures: object) -> T:
-        loop, end_s = asyncio.get_running_loop(), time.monotonic() + TEST_DEADLINE_S
-
-        def check() -> None:
-            """Ask the real clock: some tests let hours pass in their loop."""
-            nonlocal timer
-            if (left_s := end_s - time.monotonic()) > 0:
-                timer = loop.call_later(left_s, check)
-            else:
-                timeout.reschedule(loop.time())
-
-        async with asyncio.timeout(None) as timeout:
-            timer = loop.call_later(TEST_DEADLINE_S, check)
-            try:
-                return await test(*arguments, **fixtures)
-            finally:
-                timer.cancel()
-
-    return limited
 
 
 def block_until(condition: Callable[[], object], explain: Callable[[], object] = str) -> None:

@@ -16,6 +16,8 @@ from minikafka.transport.framing import (
     FrameReceiver,
 )
 
+from ..support import effort
+
 MEBIBYTE = 1 << 20
 NO_LIMIT = 1 << 40
 EDGES = (0, 1, 3, MOVED_FROM_BYTES, SHARED_BUFFER_BYTES, 3 * SHARED_BUFFER_BYTES, MEBIBYTE)
@@ -67,7 +69,7 @@ class Feed:
 
 
 @given(st.lists(frame_sizes, max_size=6), st.lists(cuts, min_size=1, max_size=12))
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=effort.scaled(60))
 def test_a_stream_in_parts_of_any_size_has_the_same_frames(sizes, parts):
     sent = [frame_of(size, index) for index, size in enumerate(sizes)]
     buffers = FrameBuffers(NO_LIMIT)
@@ -84,7 +86,7 @@ def test_a_stream_in_parts_of_any_size_has_the_same_frames(sizes, parts):
 
 
 @given(st.lists(st.integers(0, 2000), max_size=5))
-@settings(max_examples=20, deadline=None)
+@settings(max_examples=effort.scaled(20))
 def test_a_stream_in_single_bytes_has_the_same_frames(sizes):
     sent = [frame_of(size, index) for index, size in enumerate(sizes)]
     feed = Feed(FrameReceiver(FrameBuffers(NO_LIMIT), MEBIBYTE), stream_of(sent))
@@ -92,7 +94,7 @@ def test_a_stream_in_single_bytes_has_the_same_frames(sizes):
 
 
 @given(st.data())
-@settings(max_examples=25, deadline=None)
+@settings(max_examples=effort.scaled(25))
 def test_connections_that_share_buffers_do_not_mix(data):
     buffers = FrameBuffers(NO_LIMIT)
     sent = [

@@ -76,7 +76,7 @@ def test_all_bytes_arrive_in_order_whatever_the_buffers_and_pauses(new_loop, ver
         runner.run(test())
 
 
-@pytest.mark.starts_process
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("openssl"), reason="Python's ssl can send neither message")
 @pytest.mark.parametrize(("version", "command"), [("-tls1_3", b"K\n"), ("-tls1_2", b"R\n")])
 async def test_a_key_update_works_and_a_renegotiation_ends_the_connection(version, command):

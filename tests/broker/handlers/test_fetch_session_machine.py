@@ -46,6 +46,7 @@ from minikafka.protocol.primitives import ZERO_UUID
 from minikafka.protocol.records import iterate, iterate_batches
 from minikafka.testing.directories import new_directory
 
+from ...support import effort
 from ..in_process import batch_of
 from ..replica.unreliable_files import NoStorage
 
@@ -484,6 +485,6 @@ class FetchSessionMachine(RuleBasedStateMachine):
 
 
 FetchSessionMachine.TestCase.settings = settings(
-    max_examples=100, stateful_step_count=40, deadline=None
+    max_examples=effort.scaled(100), stateful_step_count=40, deadline=None
 )
 TestFetchSessions = FetchSessionMachine.TestCase

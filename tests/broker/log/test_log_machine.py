@@ -1,9 +1,8 @@
 """A log against a list: whatever is done to it, it holds and finds what the list does.
 
-The sequences are the same in each run. MINIKAFKA_LOG_EXAMPLES=3000 tries that many random ones.
+The sequences are the same in each run. `make sequences` tries new ones.
 """
 
-import os
 import shutil
 from contextlib import closing
 from pathlib import Path
@@ -35,6 +34,7 @@ from minikafka.protocol.records import (
 )
 from minikafka.testing.directories import new_directory
 
+from ...support import effort
 from .appending import PromptFiles
 from .compacting import DAY_MS, NOW_MS, dirty_part, round_of
 
@@ -322,6 +322,6 @@ class LogMachine(CompactedLogMachine):
 TestCompactedLog = CompactedLogMachine.TestCase
 TestLog = LogMachine.TestCase
 TestCompactedLog.settings = TestLog.settings = settings(
-    max_examples=int(os.environ.get("MINIKAFKA_LOG_EXAMPLES", "60")),
+    max_examples=effort.scaled(60),
     stateful_step_count=40,
 )

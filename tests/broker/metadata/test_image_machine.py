@@ -8,10 +8,9 @@ late, twice or never. Acknowledged is what a leader believes all its in-sync rep
 they are as many as min.insync.replicas (KIP-966's rules for the high watermark). What one believes
 whom an unclean election has passed over does not count: that is what such an election gives up.
 
-MINIKAFKA_DECIDE_EXAMPLES=5000 looks at more lives than a hundred.
+`make sequences` tries more examples.
 """
 
-import os
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
@@ -32,11 +31,12 @@ from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.raft.messages import NO_NODE
 from minikafka.protocol.control import AlterPartition, IsrMember, PartitionIsr
 
+from ...support import effort
 from ..controller.story import Story, result_of
 
 BROKERS = st.integers(1, 4)
 TARGETS = st.lists(BROKERS, min_size=1, max_size=4, unique=True).map(tuple)
-EXAMPLES = int(os.environ.get("MINIKAFKA_DECIDE_EXAMPLES", "100"))
+EXAMPLES = effort.scaled(100)
 
 
 @dataclass

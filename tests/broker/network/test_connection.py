@@ -272,7 +272,7 @@ async def test_random_frames_affect_only_their_connection(
 ) -> None:
     random = Random(1)
     await node.create("orders")
-    for _ in range(effort.reduced(300)):
+    for _ in range(effort.scaled(300)):
         key = random.choice([*APIS, random.randrange(-10, 100)])
         first, last = APIS[key].versions if key in APIS else (0, 3)
         head = key.to_bytes(2, "big", signed=True) + random.randint(first, last).to_bytes(2, "big")

@@ -6,14 +6,13 @@ disk, or with an earlier one. `raft_world.Law`
 looks at each step; in the end everything heals, and everybody has the same log.
 """
 
-import os
-
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
 from minikafka.broker.raft.raft import State
 
+from ...support import effort
 from .raft_world import World, image_of, pins
 
 NODES = 6
@@ -219,7 +218,7 @@ class RaftMachine(RuleBasedStateMachine):
 
 TestRaft = RaftMachine.TestCase
 TestRaft.settings = settings(
-    max_examples=int(os.environ.get("MINIKAFKA_RAFT_EXAMPLES", "50")),
+    max_examples=effort.scaled(50),
     stateful_step_count=60,
     deadline=None,
     suppress_health_check=list(HealthCheck),

@@ -446,7 +446,7 @@ def test_no_flipped_bit_below_the_log_start_matters(moment, offset, start_offset
     position, live_position = map(intact.log.segments[0].position_of, (offset, start_offset))
     live = intact.disk.tree()[f"{STEM}.log"][live_position:]
     bits = range((HEADER_BYTES + 1) * 8)
-    for bit in bits if effort.is_long else [*bits[56:60], *bits[: 24 * 8 : 8]]:
+    for bit in bits if effort.is_long() else [*bits[56:60], *bits[: 24 * 8 : 8]]:
         node = intact.stopped() if moment == "stopped" else intact.killed()
         if moment == "running":
             node.start()

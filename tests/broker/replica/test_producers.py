@@ -20,6 +20,7 @@ from minikafka.protocol.batch import MAX_SEQUENCE, TRANSACTIONAL_BIT, BatchHeade
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.markers import Marker
 
+from ...support import effort
 from ..in_process import batch_of
 
 TEMPLATE = read_header(batch_of())
@@ -252,7 +253,9 @@ class ProducersMachine(RuleBasedStateMachine):
         assert len(self.producers) == len({each.producer_id for each in self.log})
 
 
-ProducersMachine.TestCase.settings = settings(max_examples=60, stateful_step_count=40)
+ProducersMachine.TestCase.settings = settings(
+    max_examples=effort.scaled(60), stateful_step_count=40
+)
 TestProducers = ProducersMachine.TestCase
 
 

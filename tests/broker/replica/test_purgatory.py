@@ -9,6 +9,8 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
 from minikafka.broker.replica.purgatory import MIN_HEAP_REBUILT, Purgatory
 
+from ...support import effort
+
 
 class Ticket:
     """A wait that is ready when the test says so."""
@@ -231,5 +233,7 @@ class PurgatoryMachine(RuleBasedStateMachine):
         assert deadline_ms == min((each[2] for each in self.waiting), default=None)
 
 
-PurgatoryMachine.TestCase.settings = settings(max_examples=40, stateful_step_count=25)
+PurgatoryMachine.TestCase.settings = settings(
+    max_examples=effort.scaled(40), stateful_step_count=25
+)
 TestPurgatory = PurgatoryMachine.TestCase

@@ -22,6 +22,7 @@ from minikafka.protocol.api.fetch import FetchResponsePartition
 from minikafka.protocol.errors import ErrorCode
 
 from ...sim.crash import Way
+from ...support import effort
 from .replica_world import BROKERS, MAX_LAG_MS, Question, World
 
 BROKER = sampled_from(BROKERS)
@@ -252,7 +253,7 @@ class Replication(RuleBasedStateMachine):
 
 TestReplication = Replication.TestCase
 TestReplication.settings = settings(
-    max_examples=60,
+    max_examples=effort.scaled(60),
     stateful_step_count=50,
     deadline=None,
     suppress_health_check=list(HealthCheck),

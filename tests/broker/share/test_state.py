@@ -9,6 +9,8 @@ from minikafka.broker.share.records import Stored
 from minikafka.broker.share.state import DeliveryState, SharePartitionKey, ShareState, StateBatch
 from minikafka.protocol.errors import ErrorCode
 
+from ...support import effort
+
 KEY = SharePartitionKey("g", bytes(range(16)), 3)
 AVAILABLE, _, ACKNOWLEDGED, ARCHIVING, ARCHIVED = DeliveryState
 BATCHES = st.builds(
@@ -32,7 +34,7 @@ def restored(log: Table[bytes, bytes]) -> dict[SharePartitionKey, Stored]:
     return states
 
 
-@settings(max_examples=60)
+@settings(max_examples=effort.scaled(60))
 @given(WRITES)
 def test_writes_only_move_each_record_forward(writes):
     state, model, start = ShareState(0), {}, -1
@@ -51,7 +53,7 @@ def test_writes_only_move_each_record_forward(writes):
         assert state.summary().delivery_complete_count == len(finished)
 
 
-@settings(max_examples=40)
+@settings(max_examples=effort.scaled(40))
 @given(WRITES)
 def test_the_compacted_log_has_the_state_after_each_write(writes):
     scattered = tuple(StateBatch(each, each, AVAILABLE, 2) for each in range(0, 60, 3))

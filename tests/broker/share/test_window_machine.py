@@ -20,6 +20,8 @@ from minikafka.broker.share.window import (
 from minikafka.protocol.api.share_acknowledge import ACCEPT, GAP, REJECT, RELEASE, RENEW
 from minikafka.protocol.errors import Refusal
 
+from ...support import effort
+
 END, LOCK_MS = 30, 10
 MEMBERS = st.sampled_from("AB")
 OFFSETS = st.integers(0, END - 1)
@@ -176,4 +178,4 @@ class WindowMachine(RuleBasedStateMachine):
 
 
 TestWindow = WindowMachine.TestCase
-TestWindow.settings = settings(max_examples=40, stateful_step_count=40)
+TestWindow.settings = settings(max_examples=effort.scaled(40), stateful_step_count=40)

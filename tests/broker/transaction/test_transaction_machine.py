@@ -5,8 +5,6 @@ transactions time out, and the coordinator restarts from the log. `make sequence
 examples.
 """
 
-import os
-
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
@@ -23,6 +21,8 @@ from minikafka.broker.transaction.transaction import (
     TransactionStateMachine,
 )
 from minikafka.protocol.errors import ErrorCode
+
+from ...support import effort
 
 NAME = "payments"
 TIMEOUT_MS = 100
@@ -222,7 +222,7 @@ class TransactionMachine(RuleBasedStateMachine):
 
 TestTransaction = TransactionMachine.TestCase
 TestTransaction.settings = settings(
-    max_examples=int(os.environ.get("MINIKAFKA_TRANSACTION_EXAMPLES", "100")),
+    max_examples=effort.scaled(100),
     stateful_step_count=50,
     deadline=None,
 )

@@ -226,7 +226,7 @@ def fill(shop: Shop) -> None:
     shop.command("queue", "pause", name, "--for=1d")
 
 
-@pytest.mark.starts_process
+@pytest.mark.slow
 @pytest.mark.long_except("2")
 @pytest.mark.parametrize("writes", [1, 2, 6])
 def test_a_killed_copy_is_repeated_and_workers_then_do_what_they_would_at_the_source(

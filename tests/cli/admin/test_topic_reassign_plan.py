@@ -16,6 +16,8 @@ from minikafka.cli.admin.topic_reassign import (
 from minikafka.client.administration.topics import PartitionReassignment
 from minikafka.client.network.metadata import PartitionInfo, TopicInfo
 
+from ...support import effort
+
 
 def partitions(*replicas: list[int], topic: str = "t") -> dict[TopicPartition, list[int]]:
     return {TopicPartition(topic, index): each for index, each in enumerate(replicas)}
@@ -106,7 +108,7 @@ def assignments(draw: st.DrawFn) -> tuple[dict[TopicPartition, list[int]], list[
     return current, brokers
 
 
-@settings(deadline=None, max_examples=200)
+@settings(deadline=None, max_examples=effort.scaled(200))
 @given(assignments())
 def test_every_plan_is_balanced_and_minimal(
     drawn: tuple[dict[TopicPartition, list[int]], list[int]],

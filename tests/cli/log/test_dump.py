@@ -379,7 +379,7 @@ def test_no_file_contents_cause_a_traceback(
     directory.mkdir()
     sound = build_batch([Record(0, NOON_MS, b"key", b"\x81\xa4type\xa1x")])
 
-    @settings(max_examples=effort.reduced(100), deadline=None)
+    @settings(max_examples=effort.scaled(100))
     @given(st.binary(max_size=200), st.binary(max_size=200), st.integers(-(2**63), 2**63 - 1))
     def check(before: bytes, after: bytes, offset: int) -> None:
         assign_offset(sound, offset, 0)

@@ -19,6 +19,7 @@ from minikafka.client.record import ConsumerRecord, ProducerRecord
 from minikafka.protocol.records import Record, build_batch
 from minikafka.testing.broker import Broker
 
+from ...support import effort
 from ...support.commands import Command
 
 DATA = st.none() | st.binary() | st.text().map(str.encode) | st.just(b'{"base64": "AA=="}')
@@ -43,7 +44,7 @@ def backup(on_broker: Command, *topics: str) -> str:
     return on_broker("consume", *topics, "--exit-at-end", "-o", "json").out
 
 
-@settings(derandomize=True, max_examples=100)
+@settings(derandomize=True, max_examples=effort.scaled(100))
 @given(st.integers(0, 2**31 - 1), st.integers(-1, 2**63 - 1), DATA, DATA, HEADERS)
 def test_the_round_trip_is_exact(partition, timestamp, key, value, headers):
     line = json_line(ConsumerRecord("t", partition, 7, timestamp, 0, key, value, headers, 0))

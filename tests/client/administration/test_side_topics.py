@@ -19,10 +19,7 @@ from minikafka.client.administration.side_topics import KEEP_ALL
 from minikafka.client.network.outcome import topic_outcome
 from minikafka.testing import Cluster
 
-from ...support.waiting import with_deadline
 
-
-@with_deadline
 async def test_side_topics_are_as_durable_as_their_most_durable_source():
     def reject(record) -> None:
         raise Reject
@@ -50,7 +47,6 @@ async def test_side_topics_are_as_durable_as_their_most_durable_source():
     ] * 3
 
 
-@with_deadline
 async def test_a_cluster_that_lets_every_topic_expire_gets_no_delay_topic(broker, monkeypatch):
     async def refuse(network, topics, *_):
         return [topic_outcome(topics[0].name, ErrorCode.POLICY_VIOLATION, None)]

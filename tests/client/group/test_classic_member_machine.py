@@ -12,6 +12,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from minikafka.client.group.classic_member import State
 from minikafka.protocol.errors import ErrorCode
 
+from ...support import effort
 from .group_world import POLL_MS, SESSION_MS, World
 
 NAMES = ("A", "B", "C")
@@ -142,7 +143,7 @@ class StickyMachine(MembershipMachine):
     strategies = ("sticky", "range")
 
 
-MACHINE = settings(max_examples=80, stateful_step_count=40, deadline=None)
+MACHINE = settings(max_examples=effort.scaled(80), stateful_step_count=40, deadline=None)
 TestEager = MembershipMachine.TestCase
 TestEager.settings = MACHINE
 TestCooperative = CooperativeMachine.TestCase

@@ -12,6 +12,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from minikafka.client.errors import KafkaTimeout
 from minikafka.protocol.errors import ErrorCode
 
+from ...support import effort
 from .group_world import HEARTBEAT_MS
 from .scripted_member import ScriptedMember
 
@@ -111,4 +112,6 @@ class ConsumerGroup(RuleBasedStateMachine):
 
 
 TestConsumerGroup = ConsumerGroup.TestCase
-TestConsumerGroup.settings = settings(max_examples=40, stateful_step_count=50, deadline=None)
+TestConsumerGroup.settings = settings(
+    max_examples=effort.scaled(40), stateful_step_count=50, deadline=None
+)

@@ -22,7 +22,7 @@ from minikafka import (
 from minikafka.client.options.security_options import security_options_of
 
 from ...support.certificates import authority_pem, identity, server_context
-from ...support.waiting import LOOK_EVERY_S, with_deadline
+from ...support.waiting import LOOK_EVERY_S
 from ...transport.secure_front import PASSWORD, USER, SecureFront
 
 SECRET = "s3cret"
@@ -167,7 +167,6 @@ async def test_a_context_of_the_program_is_used(shared_broker):
 
 @pytest.mark.long_except("CertificateExpired")
 @pytest.mark.parametrize("error", [WrongCredentials, CertificateExpired])
-@with_deadline
 async def test_running_clients_survive_a_restart_and_report_a_refusal_at_once(shared_broker, error):
     topic, front = f"secure-{error.__name__}", SecureFront(shared_broker.bootstrap_servers)
     options = front.options(request_timeout_ms=FOR_EVER_MS, retry_backoff_ms=10)

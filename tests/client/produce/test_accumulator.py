@@ -25,6 +25,8 @@ from minikafka.client.produce.accumulator import (
 from minikafka.protocol.records import crc_matches, iterate, read_header
 from minikafka.protocol.topic_partition import TopicPartition
 
+from ...support import effort
+
 T0 = TopicPartition("t", 0)
 
 
@@ -447,7 +449,7 @@ class ModelBroker:
         return True
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=effort.scaled(300))
 @given(
     st.lists(st.tuples(st.integers(1, 4), st.integers(1, 6), st.lists(st.sampled_from(Fate)))),
     st.integers(1, 6),

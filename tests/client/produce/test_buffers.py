@@ -18,6 +18,7 @@ from minikafka.protocol.errors import MessageTooLarge
 from minikafka.serializers import pure
 from minikafka.sync import AdminClient, Producer
 
+from ...support import effort
 from ...support.waiting import DEADLINE_S
 
 TOPIC = "buffers"
@@ -72,7 +73,7 @@ def producer(request, shared_broker):
         yield producer
 
 
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=effort.scaled(50))
 @given(data=st.binary(min_size=8, max_size=8), numbers=ARRAYS)
 def test_a_buffer_is_read_back_exactly(reader, producer, data, numbers):
     for buffers, expected in (buffers_of(data), data), ([numbers], numbers.tobytes()):

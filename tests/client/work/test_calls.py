@@ -70,7 +70,7 @@ async def outcomes(concurrency, handler, *works: Work, timeout_s=None) -> list[A
         (Threads(1), swap_tenant),
         (Threads(1), swap_tenant_later),
         (ThreadPerRecord(3), swap_tenant),
-        pytest.param(Processes(1), swap_tenant_later, marks=pytest.mark.starts_process),
+        pytest.param(Processes(1), swap_tenant_later, marks=pytest.mark.slow),
     ],
 )
 async def test_each_call_starts_with_the_context_of_the_worker(concurrency, handler):
@@ -179,7 +179,7 @@ async def test_a_body_that_has_not_run_is_a_failure(concurrency, handler):
     assert isinstance(error, TypeError)
 
 
-@pytest.mark.starts_process
+@pytest.mark.slow
 async def test_a_body_that_has_not_run_is_a_failure_in_a_process():
     [error] = await outcomes(Processes(1), return_generator)
     assert "yield" in report_of(error).error
@@ -217,7 +217,7 @@ async def test_close_cancels_an_async_handler_of_a_thread():
     await until(tasks[0].done)
 
 
-@pytest.mark.starts_process
+@pytest.mark.slow
 @IN_PROCESS
 async def test_a_child_that_a_handler_has_forked_can_exit(concurrency):
     def handle(record: ConsumerRecord) -> int:

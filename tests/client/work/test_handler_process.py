@@ -191,7 +191,7 @@ def test_a_crash_ends_the_children_of_a_handler(fifo, monkeypatch):
     assert (fifo.read(), fifo.read()) == (b"started", b"")
 
 
-@pytest.mark.starts_process
+@pytest.mark.slow
 async def test_close_ends_a_running_handler_and_its_children(fifo):
     runner = make_runner(Processes(1), leave_a_child, None, pytest.fail)
     runner.run(Work(record(b"hang", fifo.path), 0))

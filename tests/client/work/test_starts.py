@@ -25,7 +25,7 @@ def record(notes: Path, value: bytes = b"called") -> ConsumerRecord:
     return ConsumerRecord("t", 0, 1, -1, 0, os.fspath(notes), value, (), 0)
 
 
-@pytest.mark.starts_process
+@pytest.mark.slow
 @pytest.mark.parametrize("is_allowed", [True, False], ids=["allowed", "refused"])
 @pytest.mark.parametrize("concurrency", [Tasks(1), Threads(1), Processes(1)], ids=str)
 async def test_a_record_waits_for_the_answer_about_the_moment_it_was_ready(

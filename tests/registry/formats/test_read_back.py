@@ -24,6 +24,7 @@ from minikafka.cli.records.record_format import parse_json
 from minikafka.registry.formats import json_text
 from minikafka.registry.formats.parsing import parse
 
+from ...support import effort
 from ..schemas import MONEY, PAID, REFUNDED, TIME, avro, enum, field
 
 REFUSED = object()
@@ -137,13 +138,13 @@ def check_avro(kind, value, meant, layers) -> None:
     )
 
 
-@settings(max_examples=400)
+@settings(max_examples=effort.scaled(400))
 @given(AVRO_VALUES, LAYERS)
 def test_fastavro_reads_what_was_meant(example, layers):
     check_avro(*example, layers)
 
 
-@settings(max_examples=15)
+@settings(max_examples=effort.scaled(15))
 @given(LAYERS)
 def test_what_fastavro_would_misread_is_refused(layers):
     for each in AVRO_MISTAKES:
@@ -155,7 +156,7 @@ def branch_name(example) -> str:
     return kind if isinstance(kind, str) else kind.get("name", kind["type"])
 
 
-@settings(max_examples=300)
+@settings(max_examples=effort.scaled(300))
 @given(st.lists(AVRO_VALUES, min_size=2, max_size=6, unique_by=branch_name))
 def test_each_branch_of_a_union_keeps_its_value_in_a_copy_through_json(examples):
     union = [kind for kind, _, _ in examples]
@@ -246,8 +247,8 @@ def check_protobuf(kind, value, meant, shape) -> None:
     check(schema.encoder(name), read, nested(value, [shape]), meant)
 
 
-@pytest.mark.starts_process
-@settings(max_examples=400)
+@pytest.mark.slow
+@settings(max_examples=effort.scaled(400))
 @given(PROTOBUF_VALUES, st.sampled_from(list(SHAPES)))
 def test_protobuf_reads_what_was_meant(example, shape):
     check_protobuf(*example, shape)

@@ -20,7 +20,7 @@ from minikafka.tasks.sending import Sender, close_senders
 from minikafka.testing import Queues, TestKitWarning
 
 from ...django_backend.project import calls
-from ...support.effort import reduced
+from ...support.effort import scaled
 from ...support.waiting import DEADLINE_S, block_until, until
 from .applications import DATABASE_ERRORS, RollBack, errors, with_cases
 
@@ -89,7 +89,7 @@ def play(app, steps, numbers) -> None:
 @pytest.mark.long_except("django-postgres*", "session-*asyncpg", "connection-sqlite")
 def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_broker):
     numbers = itertools.count()
-    count = reduced(60 if app.set_up == "plain" else 12)
+    count = scaled(60 if app.set_up == "plain" else 12)
     refusals = [ValueError] if app.vendor == "sqlite" else []  # of a savepoint without BEGIN
 
     @settings(max_examples=count, deadline=None, suppress_health_check=list(HealthCheck))

@@ -94,7 +94,7 @@ def test_relays_outlast_a_restart_of_the_database(app, sent, shared_broker, monk
     assert [*{int(each.value): 0 for each in shared_broker.records(app.topic)}] == [0, 1, 2]
 
 
-@pytest.mark.starts_process
+@pytest.mark.slow
 @pytest.mark.long_except("session-mariadb*")
 def test_a_forked_child_leaves_the_connection_of_the_relay_alone(app, sent):
     with ThreadPoolExecutor(1) as thread, warnings.catch_warnings(action="ignore"):

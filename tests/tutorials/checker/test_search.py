@@ -19,7 +19,7 @@ MAX_STEPS = 15
 @pytest.fixture(autouse=True)
 def fewer_schedules(monkeypatch: pytest.MonkeyPatch) -> None:
     """Only a full run searches as long as a reader's check does."""
-    for world in () if effort.is_full else WORLDS.values():
+    for world in () if effort.is_long() else WORLDS.values():
         monkeypatch.setattr(world, "PARTS", [each._replace(schedules=20) for each in world.PARTS])
 
 

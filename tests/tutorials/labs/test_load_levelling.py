@@ -70,7 +70,7 @@ async def test_with_a_queue_each_request_is_finished_once(tmp_path: Path, broker
     assert not report.is_interrupted
 
 
-@pytest.mark.starts_process
+@pytest.mark.slow
 async def test_an_interrupted_run_keeps_what_was_measured(tmp_path: Path):
     some_are_finished = asyncio.Event()
 
@@ -89,7 +89,7 @@ async def test_an_interrupted_run_keeps_what_was_measured(tmp_path: Path):
     assert (report.account.lost, report.account.broken_promises) == (None, None)
 
 
-@pytest.mark.starts_process
+@pytest.mark.slow
 async def test_a_cancelled_run_has_no_report_and_leaves_no_process(tmp_path: Path):
     def cancel(what: str, done: int, total: int) -> None:
         task.cancel()

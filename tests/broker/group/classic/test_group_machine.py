@@ -5,8 +5,6 @@ fail, or are lost with the coordinator, which then restarts from the log. `make 
 more examples.
 """
 
-import os
-
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
@@ -23,6 +21,8 @@ from minikafka.broker.group.classic.group import (
 )
 from minikafka.broker.group.kind import Identity
 from minikafka.protocol.errors import ErrorCode
+
+from ....support import effort
 
 NAMES = ("A", "B", "C", "D")
 SESSION_MS, REBALANCE_MS = 100, 300
@@ -230,7 +230,7 @@ class GroupMachine(RuleBasedStateMachine):
 
 TestGroup = GroupMachine.TestCase
 TestGroup.settings = settings(
-    max_examples=int(os.environ.get("MINIKAFKA_GROUP_EXAMPLES", "100")),
+    max_examples=effort.scaled(100),
     stateful_step_count=40,
     deadline=None,
 )

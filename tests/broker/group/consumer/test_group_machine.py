@@ -4,7 +4,6 @@ Members of both protocols join, leave, crash and lose responses, and topics chan
 the log describes the same group as the memory. `make sequences` tries more examples.
 """
 
-import os
 from dataclasses import dataclass, replace
 
 from hypothesis import settings
@@ -16,6 +15,7 @@ from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change
 from minikafka.protocol.errors import ErrorCode, Refusal
 
+from ....support import effort
 from .script import REBALANCE_MS, SESSION_MS, World
 
 NAMES = ("a", "b", "static", "regex", "eager", "cooperative")
@@ -191,7 +191,7 @@ def stored(group):
 
 TestConsumerGroup = ConsumerGroupMachine.TestCase
 TestConsumerGroup.settings = settings(
-    max_examples=int(os.environ.get("MINIKAFKA_GROUP_EXAMPLES", "60")),
+    max_examples=effort.scaled(60),
     stateful_step_count=40,
     deadline=None,
 )

@@ -24,6 +24,7 @@ from minikafka.broker.group.share.group import ShareGroup
 from minikafka.broker.metadata.image import Image, TopicImage
 from minikafka.protocol.errors import Refusal
 
+from ....support import effort
 from ....support.golden import Scene, scenes
 
 SETTINGS = Settings(session_timeout_ms=10**9, heartbeat_interval_ms=5000, max_size=1000)
@@ -138,7 +139,7 @@ COMMANDS = st.sampled_from(
 )
 
 
-@settings(max_examples=40)
+@settings(max_examples=effort.scaled(40))
 @given(st.lists(COMMANDS, min_size=8, max_size=25))
 def test_members_get_only_partitions_with_a_state_and_in_the_end_all(commands):
     player = Player()
@@ -169,7 +170,7 @@ def test_members_get_only_partitions_with_a_state_and_in_the_end_all(commands):
     assert {key for key, _ in player.log.items()} <= set(player.group.stored_keys())
 
 
-@settings(max_examples=60)
+@settings(max_examples=effort.scaled(60))
 @given(st.lists(st.tuples(st.sets(st.integers(0, 12), min_size=1), st.integers(1, 9)), max_size=5))
 def test_assignments_are_complete_balanced_and_sticky(steps):
     targets = {}

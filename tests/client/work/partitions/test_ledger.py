@@ -3,7 +3,6 @@
 A line of ledger.txt is a step and, after `=>`, the records that run and the offset to commit.
 """
 
-import os
 from collections import defaultdict
 from pathlib import Path
 from random import Random
@@ -412,7 +411,7 @@ class LedgerMachine(RuleBasedStateMachine):
 
 TestLedger = LedgerMachine.TestCase
 TestLedger.settings = settings(
-    max_examples=int(os.environ.get("MINIKAFKA_LEDGER_EXAMPLES", "100")),
+    max_examples=effort.scaled(100),
     stateful_step_count=50,
     deadline=None,
 )

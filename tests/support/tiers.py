@@ -1,0 +1,61 @@
+"""Which tests a run has, and which process runs them. CONTRIBUTING.md explains the markers.
+
+Two heavy tests at a time would delay each other until nodes miss their heartbeats. So one process
+of pytest-xdist begins with all of them, and the others take the remaining files.
+"""
+
+from collections.abc import Generator
+from fnmatch import fnmatchcase
+from typing import Any
+
+import pytest
+
+SLOW_FIXTURES = {"broker", "shared_broker", "kafka"}
+"""These start a node in a process of its own."""
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem() -> Generator[None, Any, Any]:
+    """Apply `long_except` to the variants of a test, and refuse a pattern that matches none."""
+    tests = yield
+    if isinstance(tests, list) and tests and (marker := tests[0].get_closest_marker("long_except")):
+        long_tests = set(tests)
+        for pattern in marker.args:
+            matches = {each for each in tests if fnmatchcase(each.callspec.id, pattern)}
+            if not matches and not tests[0].config.getoption("long"):
+                raise ValueError(f"{tests[0].originalname} has no variant {pattern!r}")
+            long_tests -= matches
+        for each in long_tests:
+            each.add_marker("long")
+    return tests
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(
+    config: pytest.Config, items: list[pytest.Function]
+) -> Generator[None]:
+    """Add the markers that follow from others, before `-m` and pytest-xdist read them."""
+    for item in items:
+        is_heavy = item.get_closest_marker("heavy")
+        if is_heavy or SLOW_FIXTURES.intersection(item.fixturenames):
+            item.add_marker("slow")
+        if is_heavy and hasattr(config, "workerinput"):
+            item.add_marker(pytest.mark.xdist_group("heavy"))
+    if not config.getoption("long"):
+        long_tests = {item for item in items if item.get_closest_marker("long")}
+        config.hook.pytest_deselected(items=list(long_tests))
+        items[:] = [item for item in items if item not in long_tests]
+    yield
+    items.sort(key=lambda item: not item.get_closest_marker("heavy"))
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> object:
+    """Let `--dist loadgroup` keep each file in one process, because its tests share a node."""
+    from xdist.scheduler import LoadFileScheduling
+
+    class Scheduler(LoadFileScheduling):
+        def _split_scope(self, nodeid: str) -> str:
+            return "heavy" if nodeid.endswith("@heavy") else super()._split_scope(nodeid)
+
+    return Scheduler(config, log) if config.getoption("dist") == "loadgroup" else None
