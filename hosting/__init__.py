@@ -8,4 +8,5 @@ printable     escapes control characters in names that clients chose
 side_server   runs the web UI or the Schema Registry beside a node
 interpreter   the variables with which a child process finds the same Python and packages
 installation  finds optional packages, and names the command that installs them
+system        everything that differs between operating systems
 """

@@ -4,6 +4,7 @@ Two heavy tests at a time would delay each other until nodes miss their heartbea
 of pytest-xdist begins with all of them, and the others take the remaining files.
 """
 
+import sys
 from collections.abc import Generator
 from fnmatch import fnmatchcase
 from typing import Any
@@ -59,3 +60,9 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> object:
             return "heavy" if nodeid.endswith("@heavy") else super()._split_scope(nodeid)
 
     return Scheduler(config, log) if config.getoption("dist") == "loadgroup" else None
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Skip the tests of POSIX on Windows."""
+    if sys.platform == "win32" and item.get_closest_marker("posix"):
+        pytest.skip("it needs POSIX")

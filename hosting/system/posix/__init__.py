@@ -1,0 +1,1 @@
+"""Linux and macOS: files, processes, signals, sockets and the terminal."""

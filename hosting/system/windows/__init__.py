@@ -1,0 +1,1 @@
+"""Windows: files, processes, signals, sockets and the terminal."""
