@@ -40,26 +40,14 @@ def pytest_collection_modifyitems(
         is_heavy = item.get_closest_marker("heavy")
         if is_heavy or SLOW_FIXTURES.intersection(item.fixturenames):
             item.add_marker("slow")
-        if is_heavy and hasattr(config, "workerinput"):
-            item.add_marker(pytest.mark.xdist_group("heavy"))
+        if hasattr(config, "workerinput"):  # The tests of a file share their node.
+            item.add_marker(pytest.mark.xdist_group("heavy" if is_heavy else str(item.path)))
     if not config.getoption("long"):
         long_tests = {item for item in items if item.get_closest_marker("long")}
         config.hook.pytest_deselected(items=list(long_tests))
         items[:] = [item for item in items if item not in long_tests]
     yield
     items.sort(key=lambda item: not item.get_closest_marker("heavy"))
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> object:
-    """Let `--dist loadgroup` keep each file in one process, because its tests share a node."""
-    from xdist.scheduler import LoadFileScheduling
-
-    class Scheduler(LoadFileScheduling):
-        def _split_scope(self, nodeid: str) -> str:
-            return "heavy" if nodeid.endswith("@heavy") else super()._split_scope(nodeid)
-
-    return Scheduler(config, log) if config.getoption("dist") == "loadgroup" else None
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
