@@ -379,6 +379,7 @@ def test_what_a_page_types_works(
             check_typed(command.replace(DEFAULT_ADDRESS, broker.bootstrap_servers), expected, capfd)
 
 
+@pytest.mark.slow
 def test_the_page_about_security_works(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ):

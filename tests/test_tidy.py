@@ -39,6 +39,8 @@ from .support.documents import (
     tree,
 )
 
+pytestmark = pytest.mark.slow
+
 PACKAGES = (
     "protocol",
     "transport",

@@ -9,6 +9,8 @@ from minikafka.testing import Broker
 from ..support import effort
 from .programs import PYTHON_CLIENTS, Program
 
+pytestmark = pytest.mark.slow
+
 ERRORS = {
     "Metadata": "LEADER_NOT_AVAILABLE",
     "FindCoordinator": "COORDINATOR_NOT_AVAILABLE",

@@ -9,6 +9,8 @@ from .__main__ import PAGE, describe
 from .programs import PYTHON_CLIENTS
 from .scenarios import SCENARIOS, run
 
+pytestmark = pytest.mark.heavy
+
 SHORT = [each for each in SCENARIOS if not each.lasts_s and not each.work_s]
 
 

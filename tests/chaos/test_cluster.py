@@ -33,7 +33,7 @@ ANY, FIRST = "any_fault", "the_first_three_faults"
 CHOSEN = [ANY] if MINUTES else list(FAULTS) if ROUNDS else [FIRST]
 
 # Clients leave the sockets of failed connections to the garbage collector.
-pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
+pytestmark = [pytest.mark.heavy, pytest.mark.filterwarnings("ignore::ResourceWarning")]
 
 
 @pytest.fixture

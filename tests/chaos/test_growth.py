@@ -22,7 +22,7 @@ WIDE_PARTITIONS = 12
 NEWCOMER = 4
 
 # Clients leave the sockets of failed connections to the garbage collector.
-pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
+pytestmark = [pytest.mark.heavy, pytest.mark.filterwarnings("ignore::ResourceWarning")]
 
 
 @pytest.fixture

@@ -23,6 +23,8 @@ from ..kafka import apache_kafka
 from ..support.agreement import Cluster
 from .cluster_trial import is_in_sync
 
+pytestmark = pytest.mark.heavy
+
 KILLS = int(os.environ.get("MINIKAFKA_STREAMS_KILLS", "1"))
 PROGRAM = Path(__file__).with_name("WordCount.java")
 LINES, COUNTS = "lines", "counts"

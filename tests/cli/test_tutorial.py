@@ -33,6 +33,7 @@ def test_start_writes_a_stage_and_does_not_overwrite_it(minikafka: Command):
     assert file.read_text() == stage(3)
 
 
+@pytest.mark.slow
 def test_check_prints_what_works_and_the_first_problem(
     minikafka: Command, monkeypatch: pytest.MonkeyPatch
 ):
@@ -48,6 +49,7 @@ def test_check_prints_what_works_and_the_first_problem(
     assert "Produce (API 0, version 3)" in failed.err
 
 
+@pytest.mark.slow
 def test_check_tells_the_story_of_a_lost_record(minikafka: Command):
     Path("mine.py").write_text(stage(1).replace("os.fsync(self.file.fileno())", "pass"))
     failed = minikafka("tutorial", "check", "1", "mine.py")
@@ -131,6 +133,7 @@ def test_copy_names_a_missing_package(minikafka: Command, monkeypatch: pytest.Mo
     assert "present" not in out
 
 
+@pytest.mark.slow
 def test_the_voter_has_a_file_of_its_own(minikafka: Command):
     assert minikafka("tutorial", "check", "9").status == 2
     minikafka("tutorial", "start", "8")

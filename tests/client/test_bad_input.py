@@ -253,6 +253,7 @@ async def test_the_error_of_a_record_has_the_reason_of_its_retries():
                 await future
 
 
+@pytest.mark.slow
 @pytest.mark.broker_process
 async def test_an_error_names_an_unknown_topic_and_the_remedy(tmp_path, monkeypatch):
     monkeypatch.setattr("minikafka.client.network.network.UNKNOWN_TOPIC_GRACE_MS", 0)

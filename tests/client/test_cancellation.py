@@ -40,6 +40,8 @@ from minikafka.testing.broker import Broker
 from ..support.waiting import DEADLINE_MS, DEADLINE_S
 from .interruption import MAX_POINTS, Interruption
 
+pytestmark = pytest.mark.slow
+
 TOPIC = "numbers"
 NAME = TopicPartition(TOPIC, 0)
 COUNT = 4

@@ -180,6 +180,7 @@ async def test_a_restarted_node_is_found_again(broker):
         assert len(await partition.segments()) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.broker_process
 async def test_a_partition_is_found_after_it_has_moved():
     async with (
@@ -198,6 +199,7 @@ async def test_a_partition_is_found_after_it_has_moved():
         assert await partition.offsets() == PartitionOffsets(0, 0, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.broker_process
 async def test_a_broker_has_the_replicas_that_it_stores():
     async with (

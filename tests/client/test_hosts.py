@@ -25,6 +25,8 @@ from minikafka.testing.broker import Broker
 from ..support.waiting import DEADLINE_S
 from .host_programs import COUNT, FAILS_AT
 
+pytestmark = pytest.mark.slow
+
 PROGRAMS = Path(__file__).with_name("host_programs.py")
 SOME = FAILS_AT + 1
 """The records that a program has sent when the event comes."""

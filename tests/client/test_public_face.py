@@ -28,11 +28,13 @@ def test_every_public_name_exists(name):
     assert name in dir(minikafka)
 
 
+@pytest.mark.slow
 def test_importing_the_package_imports_none_of_its_modules():
     script = "import sys, minikafka; print([m for m in sys.modules if m.startswith('minikafka.')])"
     assert output_of(script) == "[]"
 
 
+@pytest.mark.slow
 @pytest.mark.long_except("from minikafka.sync *")
 @pytest.mark.parametrize(
     "script",
@@ -91,6 +93,7 @@ def test_every_public_function_has_types():
     assert untyped + silent == []
 
 
+@pytest.mark.slow
 def test_a_strict_type_checker_sees_the_types_of_all_clients(tmp_path):
     (tmp_path / "minikafka").symlink_to(ROOT)
     program = tmp_path / "program.py"

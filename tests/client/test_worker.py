@@ -47,6 +47,8 @@ from minikafka.tests.client.worker_handlers import NeedsDatabase, misbehave, not
 from ..support.waiting import DEADLINE_S, until
 from .workers import consumer_of, read_all
 
+pytestmark = pytest.mark.slow
+
 COUNT = 300
 KEYS = 7
 PARTITIONS = 3

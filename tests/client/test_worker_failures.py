@@ -34,7 +34,7 @@ from minikafka.testing import Broker
 from ..support.waiting import until
 from .worker_handlers import Mute
 
-pytestmark = pytest.mark.broker_process
+pytestmark = [pytest.mark.slow, pytest.mark.broker_process]
 
 COUNT = 6
 BAD = 3

@@ -313,6 +313,7 @@ async def own_jobs(own_broker) -> AsyncIterator[Jobs]:
         yield jobs
 
 
+@pytest.mark.slow
 async def test_locks_are_renewed_while_a_job_runs_and_in_its_backoff(
     own_broker, own_jobs, monkeypatch
 ):
@@ -345,6 +346,7 @@ async def test_locks_are_renewed_while_a_job_runs_and_in_its_backoff(
     assert (len(calls), record.value, record.delivery_count) == (2, b"in backoff", 2)
 
 
+@pytest.mark.slow
 async def test_an_advance_of_the_workers_clock_ends_backoff_but_no_locks(own_broker, own_jobs):
     await own_jobs.send(b"job")
     calls = []
@@ -368,6 +370,7 @@ async def allow_only(jobs: Jobs, kind: str, name: str, *operations: str) -> None
     await jobs.admin.create_acls([Acl("User:*", each, kind, name) for each in operations])
 
 
+@pytest.mark.slow
 async def test_without_permission_for_configs_it_starts_only_if_it_loses_nothing(own_jobs):
     await allow_only(own_jobs, "group", own_jobs.name, "read", "describe-configs")
     for name, value in {
@@ -387,6 +390,7 @@ async def test_without_permission_for_configs_it_starts_only_if_it_loses_nothing
         pass
 
 
+@pytest.mark.slow
 async def test_it_does_not_start_if_the_brokers_write_no_dead_letters(own_jobs, monkeypatch):
     monkeypatch.setattr(share_group, "DEAD_LETTER_VERSION", 3)  # as on an older Kafka
     await own_jobs.send(b"job")

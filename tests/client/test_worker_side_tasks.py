@@ -44,6 +44,8 @@ from ..support import effort
 from ..support.certificates import authority_pem, server_context
 from ..support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 LIMIT = {"max.message.bytes": "100000"}
 CONFIGS = LIMIT | {"min.insync.replicas": "1", "flush.messages": "1000"}
 

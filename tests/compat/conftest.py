@@ -16,7 +16,8 @@ from .libraries import ADMIN_CLIENTS, CLIENTS
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Let other clients, such as kafka-python, leave sockets to the garbage collector."""
+    """These tests start real nodes, and some clients leave sockets to the garbage collector."""
+    item.add_marker("slow")
     item.add_marker(pytest.mark.filterwarnings("ignore::ResourceWarning"))
 
 

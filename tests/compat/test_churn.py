@@ -28,6 +28,8 @@ from .group_worker import COOPERATIVE, EAGER, HEARTBEAT_MS, KINDS, NEW_KINDS
 from .ownership import Finding
 from .team import PARTITIONS, SESSION_MS, Team, team
 
+pytestmark = pytest.mark.heavy
+
 RECORDS = int(os.environ.get("MINIKAFKA_CHURN", "6000"))
 ROUNDS = int(os.environ.get("MINIKAFKA_ROUNDS", "1"))
 SEED = effort.seed()

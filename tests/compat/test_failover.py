@@ -23,6 +23,8 @@ from ..support.adapters.minikafka_client import MinikafkaClient
 from ..support.agreement import Cluster, create_topics
 from ..support.waiting import block_until
 
+pytestmark = pytest.mark.heavy
+
 CLIENTS = (ConfluentClient, KafkaPythonClient, AiokafkaClient, MinikafkaClient)
 AT_ONCE = 200
 MORE = 1000

@@ -21,6 +21,8 @@ from ..support.adapters.installed import NODE_MODULES, node_command
 from ..support.adapters.kcat_client import PROGRAM as KCAT
 from ..support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.heavy
+
 HERE = Path(__file__).parent
 VALUES = [f"order-{number}" for number in range(6)]
 EAGER = ["eager"]

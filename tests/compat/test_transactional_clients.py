@@ -11,6 +11,8 @@ from minikafka.testing import Broker
 
 from ..support.adapters.transactions import CLIENTS, END, missing, transactions_of
 
+pytestmark = pytest.mark.heavy
+
 FENCED = re.compile("fenced|epoch", re.IGNORECASE)
 """Two errors tell a producer that another one has its transactional id."""
 numbers = itertools.count()

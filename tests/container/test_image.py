@@ -27,6 +27,8 @@ from ..support.registries import call
 from ..support.waiting import DEADLINE_S, block_until
 from .engine import Engine
 
+pytestmark = pytest.mark.heavy
+
 MANUAL = (ROOT / "docs/container.md").read_text()
 NODE_MODULES = Path.home() / ".cache/minikafka/testcontainers/node_modules"
 """The Makefile has the same directory."""

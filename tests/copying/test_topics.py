@@ -18,6 +18,8 @@ from minikafka.testing import Broker
 from ..support.commands import minikafka  # noqa: F401
 from .moves import Move, delayed_records, inherited_retention, open_transaction
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def brokers():

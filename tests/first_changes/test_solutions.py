@@ -3,8 +3,12 @@
 import re
 from pathlib import Path
 
+import pytest
+
 from ..mutants.__main__ import PASSED, run_tests
 from ..mutants.mutations import Mutation
+
+pytestmark = pytest.mark.slow
 
 FILES = [
     f"tests/{Path(__file__).parent.name}/{name}.py"

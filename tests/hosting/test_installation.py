@@ -9,6 +9,8 @@ import pytest
 
 from minikafka.hosting import installation
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("directory", "file", "line", "expected"),

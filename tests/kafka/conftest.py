@@ -54,3 +54,8 @@ def _running(directory: Path, **options) -> Iterator[ApacheKafka]:
 def _need_apache_kafka() -> None:
     if reason := missing():
         pytest.skip(reason)
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """These tests run a JVM."""
+    item.add_marker("heavy")

@@ -33,6 +33,8 @@ from minikafka.protocol.schema import Array, schema_of
 
 from ..support import effort
 
+pytestmark = pytest.mark.slow
+
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 LAST_MS = 2**41  # in the year 2039; kio uses floats, which are not exact for later times
 RANGES = {

@@ -171,6 +171,7 @@ def test_a_high_compression_ratio_is_allowed_below_the_limit(name):
     assert decompress(codec, _bomb(name, 20_000_000)) == bytes(20_000_000)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["gzip", "snappy", "raw snappy", "lz4", "zstd"])
 def test_a_decompression_bomb_of_a_gibibyte_uses_limited_memory(name):
     """A new process decompresses it, because this one may have had a higher peak before."""

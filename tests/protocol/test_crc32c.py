@@ -31,11 +31,13 @@ def test_a_checksum_can_be_continued_and_equals_another_implementation(head, tai
     assert checksum == crc32c(tail, crc32c(head)) == google_crc32c.value(head + tail)
 
 
+@pytest.mark.slow
 def test_import_does_not_load_the_metadata_of_packages():
     code = "import sys, minikafka.protocol.crc32c; sys.exit('importlib.metadata' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 
+@pytest.mark.slow
 def test_the_package_is_imported_if_the_extension_module_is_not_found():
     code = (
         "import sys, crc32c\n"

@@ -74,6 +74,7 @@ def test_errors_can_be_pickled():
     assert str(error) == "node 2"
 
 
+@pytest.mark.slow
 def test_importing_the_module_creates_no_subclasses():
     program = "from minikafka.protocol.errors import KafkaError as E; print(E.__subclasses__())"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)

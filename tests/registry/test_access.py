@@ -15,6 +15,8 @@ from minikafka.testing.registry import settings_for
 
 from ..support.registries import Api, call
 
+pytestmark = pytest.mark.slow
+
 PASSWORD = "open: sesame, 참깨"
 NEW = {"schema": '"string"'}
 

@@ -18,6 +18,8 @@ from ..support.commands import run_process
 from ..support.registries import call, numbered
 from ..support.waiting import DEADLINE_S, block_until
 
+pytestmark = pytest.mark.slow
+
 FREE = "127.0.0.1:0"
 
 

@@ -86,6 +86,7 @@ async def test_a_stored_schema_beyond_parser_or_limits_is_found(api, monkeypatch
     assert await api.register("a", record()) == 3
 
 
+@pytest.mark.slow
 async def test_a_writer_with_other_message_indexes_gets_its_own_version(api):
     parts = (LINE, TIP), (LINE, TIP, ENTRY), (ENTRY, LINE, TIP)
     assert await api.register("a", bill(*parts[0]), schemaType="PROTOBUF") == 1
@@ -111,6 +112,7 @@ message Day {
 """
 
 
+@pytest.mark.slow
 async def test_a_protobuf_text_of_an_earlier_release_keeps_its_id_and_its_indexes(api):
     api.server.store.put("a", OLD_BILL, "PROTOBUF")
     for parts in ((LINE, TIP), (ENTRY, LINE, TIP)):
@@ -118,6 +120,7 @@ async def test_a_protobuf_text_of_an_earlier_release_keeps_its_id_and_its_indexe
     assert proto(OLD_BILL).decode(b"\6\0\0\2") == '{"dish": ""}'
 
 
+@pytest.mark.slow
 async def test_a_oneof_is_found_where_java_prints_it(api):
     oneof, other = "oneof o { bool a = 1; }", "optional bool b = 2;"
     await api.register("a", f"message A {{ {oneof} {other} }}", schemaType="PROTOBUF")

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-SLOW_FIXTURES = {"broker", "shared_broker", "kafka"}
+SLOW_FIXTURES = {"broker", "shared_broker", "shared_ui", "kafka_session_broker"}
 """These start a node in a process of its own."""
 
 

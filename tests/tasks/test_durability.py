@@ -14,6 +14,7 @@ from ..support.queues import configs
 from ..support.waiting import DEADLINE_S, block_until
 
 
+@pytest.mark.slow
 def test_a_queue_gets_three_replicas_and_needs_two_although_a_node_is_down():
     with Cluster("-c", "min.insync.replicas=1") as cluster, Queues(cluster):
         cluster.brokers[3].stop()

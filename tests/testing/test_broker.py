@@ -18,6 +18,8 @@ from minikafka.testing.broker import Broker, BrokerFailed
 
 from ..support.waiting import DEADLINE_S, block_until
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_broker_keeps_its_port_and_its_temporary_data_until_it_is_closed():
     with Broker() as broker:

@@ -42,6 +42,7 @@ def test_ports_and_ids_count_upwards():
     assert ports == {0: 100, 1: 101, 2: 102}
 
 
+@pytest.mark.slow
 def test_a_cluster_that_begins_with_node_0_can_grow_and_be_reset():
     with Cluster(nodes=2, node_id=0) as cluster:
         assert cluster.join().node_id == 2
@@ -50,6 +51,7 @@ def test_a_cluster_that_begins_with_node_0_can_grow_and_be_reset():
         assert cluster.produce("orders", b"pears").offset == 0
 
 
+@pytest.mark.slow
 def test_a_second_start_accepts_the_fixed_port_of_a_running_node():
     reserved = ReservedPorts(1)
     with Cluster(nodes=1, port=reserved.numbers[0]) as cluster:
@@ -57,6 +59,7 @@ def test_a_second_start_accepts_the_fixed_port_of_a_running_node():
         assert cluster.brokers[1].is_running
 
 
+@pytest.mark.slow
 def test_no_node_starts_if_a_fixed_port_is_in_use():
     with (
         socket.create_server((HOST, 0)) as other,
@@ -97,6 +100,7 @@ def test_nodes_reach_each_other_through_routes(tmp_path):
     )
 
 
+@pytest.mark.slow
 def test_brokers_start_join_and_stop():
     with Cluster(nodes=2) as cluster:
         joined = cluster.join()
@@ -108,12 +112,14 @@ def test_brokers_start_join_and_stop():
     assert not joined.data_dir.exists()
 
 
+@pytest.mark.slow
 def test_a_cluster_with_a_paused_broker_can_be_stopped():
     with Cluster(nodes=2) as cluster:
         cluster.brokers[2].pause()
         assert cluster.stop() == [0, 0]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux can reserve the port")
 def test_no_other_program_gets_the_port_of_a_broker_that_is_down():
     with Broker() as broker, socket.socket() as other:
@@ -151,6 +157,7 @@ def test_a_cut_link_separates_two_nodes_until_it_is_healed():
             block_until(lambda: {*partitions()[index].in_sync_replicas} == {1, 2, 3})
 
 
+@pytest.mark.slow
 def test_a_link_needs_two_nodes_that_respond():
     with Cluster(nodes=2) as cluster:
         for one, other in ((1, 1), (1, 3)):

@@ -9,6 +9,8 @@ from minikafka.testing.cluster import Cluster
 from minikafka.testing.cluster_server import serve
 from minikafka.testing.json_client import JsonClient
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def client():

@@ -8,6 +8,8 @@ import pytest
 
 from minikafka.testing import directories
 
+pytestmark = pytest.mark.slow
+
 NEW_DIRECTORY = (
     "import sys; from minikafka.testing.directories import new_directory;"
     "print(new_directory(), flush=True); sys.stdin.read()"

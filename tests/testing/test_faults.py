@@ -22,6 +22,8 @@ from minikafka.testing.notices import TestKitWarning
 from ..broker.in_process import RawClient, fetch_request
 from ..support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def broker():

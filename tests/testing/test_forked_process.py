@@ -18,6 +18,8 @@ from minikafka.testing.forked_process import ForkServer, fork_server
 
 from ..support.waiting import DEADLINE_S, block_until
 
+pytestmark = pytest.mark.slow
+
 PARENT = """
 import os, signal, sys
 from minikafka.testing import Broker

@@ -14,6 +14,8 @@ from minikafka.testing import Broker, Cluster
 
 from ..support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 UNKNOWN_TOPIC_GRACE_MS = "minikafka.client.network.network.UNKNOWN_TOPIC_GRACE_MS"
 """How long a client waits for a topic that may be new."""
 

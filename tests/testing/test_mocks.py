@@ -9,11 +9,15 @@ import venv
 from pathlib import Path
 from unittest.mock import patch
 
+import pytest
+
 import minikafka
 from minikafka.tasks.kit_brokers import are_kit_brokers
 from minikafka.testing import Broker, Cluster
 
 from ..support.waiting import DEADLINE_S
+
+pytestmark = pytest.mark.slow
 
 WITH_MOCKS = """
 import contextlib, os, random

@@ -20,6 +20,8 @@ from ..broker.in_process import RawClient
 from ..compat.share_worker import KINDS, POLL_MS, start_member
 from ..support.waiting import block_until
 
+pytestmark = pytest.mark.slow
+
 JOBS = "jobs"
 """The name of the topic and of the group."""
 QUICK = [

@@ -11,10 +11,13 @@ from minikafka.testing.pytest_plugin import EXTERNAL
 
 from ..support.user_tests import run_pytest
 
-pytestmark = pytest.mark.skipif(
-    not entry_points(group="pytest11", name="minikafka"),
-    reason="minikafka was installed before it had a plugin: run make",
-)
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(
+        not entry_points(group="pytest11", name="minikafka"),
+        reason="minikafka was installed before it had a plugin: run make",
+    ),
+]
 
 
 def test_settings_fix_ports_ids_and_variables(tmp_path: Path):

@@ -13,6 +13,8 @@ from minikafka.testing import Broker, BrokerFailed, Cluster
 
 from ..support.waiting import block_until
 
+pytestmark = pytest.mark.slow
+
 ACL = Acl("User:alice", "read", "topic", "orders")
 
 

@@ -13,6 +13,8 @@ from minikafka.testing.external import ExternalKafka
 
 from ..support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 TOPIC = "orders"
 HOUR_MS = 3_600_000
 

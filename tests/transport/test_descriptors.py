@@ -5,6 +5,8 @@ import subprocess
 import sys
 from unittest.mock import patch
 
+import pytest
+
 from minikafka.transport import descriptors
 
 SCRIPT = """
@@ -18,6 +20,7 @@ assert descriptors.first_refused_descriptor() == 300
 """
 
 
+@pytest.mark.slow
 def test_the_soft_limit_is_raised_and_a_quarter_is_reserved_for_files():
     subprocess.run([sys.executable, "-c", SCRIPT], check=True)
 

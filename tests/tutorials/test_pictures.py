@@ -14,6 +14,8 @@ from minikafka.tutorials.pictures import (
 
 from ..support import effort
 
+pytestmark = pytest.mark.slow
+
 
 def texts(figure):
     """The texts in a picture."""

@@ -32,7 +32,7 @@ GROUP_CLIENTS = ("confluent", "kafka-python", "aiokafka")
 needs_kcat = pytest.mark.skipif(PROGRAM is None, reason="kcat is not installed")
 
 # kafka-python leaves sockets to the garbage collector.
-pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::ResourceWarning")]
 
 
 class Process:

@@ -35,6 +35,7 @@ def stages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return directory
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [("check", "--no-cache"), ("format", "--check", "--no-cache")])
 def test_every_stage_is_tidy(stages: Path, command: tuple[str, ...]):
     """Among others: no unknown name, no unused import, no blank line too many."""

@@ -12,7 +12,10 @@ from minikafka.testing import Broker, Queues
 from ..support.waiting import DEADLINE_MS
 from .browser import PROGRAM, Ui, browse
 
-pytestmark = pytest.mark.skipif(PROGRAM is None, reason="Chromium is not installed")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(PROGRAM is None, reason="Chromium is not installed"),
+]
 
 QUEUE = "customer_notifications_high_priority_europe"
 TASK = "photosite.gallery.tasks.make_thumbnails_for_uploaded_photo"

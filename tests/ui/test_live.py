@@ -6,6 +6,8 @@ from types import SimpleNamespace
 from typing import Any
 from unittest.mock import AsyncMock
 
+import pytest
+
 from minikafka import AdminClient, NewTopic, Producer
 from minikafka.protocol.control import Movement, Movements, NodeEvent
 from minikafka.ui import live, reading
@@ -120,6 +122,7 @@ async def test_a_topic_that_is_created_again_does_not_lose_records(monkeypatch):
     assert [state["watermark"] for state in found] == [2, 0]
 
 
+@pytest.mark.slow
 async def test_one_node_is_enough_for_the_page(monkeypatch):
     monkeypatch.setattr(reading, "MAX_AGE_S", 0)
     monkeypatch.setattr(reading, "REQUEST_TIMEOUT_MS", DEADLINE_MS)

@@ -4,12 +4,16 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
+import pytest
+
 from minikafka import AdminClient, NewTopic, TopicPartition
 from minikafka.testing import cluster_server
 from minikafka.ui import reading
 
 from ..support.agreement import Cluster, create_topics
 from .pages import open_page
+
+pytestmark = pytest.mark.slow
 
 
 def has_second_node(state: str) -> Callable[[Any], bool]:

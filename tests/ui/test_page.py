@@ -15,10 +15,13 @@ from ..support.dead_letters import new_shop
 from ..support.waiting import DEADLINE_MS
 from .browser import PROGRAM, Ui, start_ui
 
-pytestmark = pytest.mark.skipif(
-    PROGRAM is None,
-    reason="Chromium is not installed (Debian: apt-get install chromium-headless-shell)",
-)
+pytestmark = [
+    pytest.mark.heavy,
+    pytest.mark.skipif(
+        PROGRAM is None,
+        reason="Chromium is not installed (Debian: apt-get install chromium-headless-shell)",
+    ),
+]
 
 HTML = "<img src=x onerror=document.title='hacked'>"
 FORMULA = "=1+1"

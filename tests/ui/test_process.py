@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+import pytest
 from aiohttp import ClientConnectionError, ClientSession
 
 from minikafka import NewTopic
@@ -16,6 +17,8 @@ from minikafka.testing.ports import ReservedPorts
 from ..support.agreement import create_topics
 from ..support.waiting import DEADLINE_S
 from .pages import Page
+
+pytestmark = pytest.mark.slow
 
 URL = re.compile(r"web UI.*: (http://127\.0\.0\.1:\d+)/#token=(\S+)$")
 

@@ -13,6 +13,7 @@ from ...sim.files import SimulatedFiles
 from ...sim.three_nodes import ThreeNodes
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not hasattr(resource, "prlimit"), reason="only Linux limits another process")
 def test_a_node_refuses_partitions_before_it_has_to_refuse_connections(tmp_path):
     node = Broker(data_dir=tmp_path / "node-1", environment={"NOT_FORKED": "1"})

@@ -15,6 +15,8 @@ from ...support.recording_files import Recording
 from .appending import PromptFiles
 from .compacting import append_pairs, compact, newest_values, records_in, round_of
 
+pytestmark = pytest.mark.slow
+
 OPTIONS = LogOptions(segment_bytes=400, index_interval_bytes=100)
 RECORDS = 12
 

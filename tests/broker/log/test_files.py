@@ -56,6 +56,7 @@ def test_an_append_can_have_more_chunks_than_one_system_call(files, tmp_path):
     assert file.pread(file.size_bytes, 0) == b"".join(chunks)
 
 
+@pytest.mark.slow
 def test_an_append_to_a_full_disk_leaves_the_file_unchanged(tmp_path):
     """A limit on file sizes simulates a full disk: first a short write, then an error."""
     code = f"""if True:

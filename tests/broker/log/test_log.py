@@ -68,6 +68,7 @@ def test_a_batch_below_the_log_end_is_refused(directory):
         stage(log, 1000, offset=0)
 
 
+@pytest.mark.slow
 def test_a_write_to_a_full_disk_leaves_the_log_unchanged(directory):
     """One write fills three segments, and the second exceeds the limit on file sizes."""
     code = f"""if True:

@@ -68,6 +68,7 @@ async def test_every_query_finds_its_series(tmp_path):
     assert [each for each in selectors if not finds(samples, *each)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not PROMTOOL, reason="promtool is missing (Debian: apt-get install prometheus)")
 def test_the_alerts_for_queues_fire_only_when_they_should():
     cases = Path(__file__).with_name("alert_cases.yml")

@@ -31,6 +31,8 @@ from ..clusters import Cluster
 from ..in_process import batch_of, fetch_request, listing, records_of, serving
 from ..replica.unreliable_files import BROKEN, UnreliableFiles
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def stopped(tmp_path_factory: pytest.TempPathFactory) -> Path:

@@ -18,6 +18,8 @@ from ...sim.three_nodes import ThreeNodes
 from ...support.parts import parts_of
 from ..in_process import fetch_request
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_new_disk_never_copies_a_hole() -> None:
     """The background pass is over, so only the leader's read for the follower can find it."""

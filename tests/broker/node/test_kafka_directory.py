@@ -12,6 +12,8 @@ from minikafka.testing.broker import Broker
 
 from ...support.kafka_files import JAVA_COMMENT
 
+pytestmark = pytest.mark.slow
+
 IDS = "node.id=1\ndirectory.id=7y4UKxvIpnARH6DqABhnwg\ncluster.id=bWluaWthZmthLXRlc3RzIQ\n"
 
 

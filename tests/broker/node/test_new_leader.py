@@ -22,6 +22,8 @@ from ..in_process import LONG_WAIT_MS, RawClient, batch_of, produce_request
 from ..metrics.pages import samples_of
 from ..share.member import FEW, GROUP, Member, configure_group
 
+pytestmark = pytest.mark.slow
+
 JOBS = TopicPartition("jobs", 0)
 
 

@@ -312,6 +312,7 @@ async def test_an_interrupted_start_does_not_count_as_a_clean_shutdown(tmp_path)
     assert not (killed / CLEAN_SHUTDOWN).exists()
 
 
+@pytest.mark.slow
 def test_kill_9_and_a_restart_keep_every_acknowledged_record(tmp_path):
     """With a real process, uvloop, SIGKILL, and the same port after the restart."""
     process = Broker(data_dir=tmp_path / "node").start()

@@ -34,6 +34,8 @@ from ..in_process import SetClock, batch_of, serving
 from ..log.appending import append
 from ..transactions import check_transactions, marker_batch, stage, transactional_batch
 
+pytestmark = pytest.mark.slow
+
 YOUNG, OLD = 330, 3_330
 STEM = f"{DATA_DIR}/orders-0/{0:020d}"
 CONFIG = TopicConfig(segment_ms=2**62, index_interval_bytes=500)

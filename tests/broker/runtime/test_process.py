@@ -7,6 +7,8 @@ import sys
 import time
 from unittest.mock import Mock, patch
 
+import pytest
+
 from minikafka.broker.runtime import process
 from minikafka.broker.runtime.process import ExpirationClock, WallClock
 
@@ -35,6 +37,7 @@ async def test_a_node_leaves_the_collector_of_its_user_alone(tmp_path):
     assert (gc.get_threshold(), gc.callbacks) == before
 
 
+@pytest.mark.slow
 def test_a_collection_visits_no_more_objects_in_a_larger_process():
     program = """if True:
         import gc

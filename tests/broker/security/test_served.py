@@ -21,6 +21,8 @@ from ...support.waiting import DEADLINE_S, block_until
 from ..in_process import RawClient
 from .secured import MECHANISMS, METADATA, PASSWORD, USER, client_context, log_in, secure_options
 
+pytestmark = pytest.mark.slow
+
 FAILURES = r'failed_authentication_total\{listener="SASL_SSL"\} (\d+)'
 
 

@@ -4,6 +4,8 @@ import asyncio
 from functools import partial
 from types import SimpleNamespace
 
+import pytest
+
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.share.persister import Persister
@@ -161,6 +163,7 @@ async def test_a_group_is_not_described_as_having_finished_records_that_replace_
         await nodes.stop()
 
 
+@pytest.mark.slow
 async def test_confirmed_acknowledgements_survive_the_kill_of_the_leader_and_of_all_nodes():
     async def connect(node_id):
         clients.append(await RawClient.connect((HOST, cluster.brokers[node_id].port)))

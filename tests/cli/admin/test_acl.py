@@ -39,6 +39,7 @@ def acl(minikafka: Command, with_authorizer: Broker, monkeypatch: pytest.MonkeyP
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "granted"),
     [
@@ -78,6 +79,7 @@ def test_delete_undoes_add(acl, options: str, granted: dict[str, str]) -> None:
     assert acl("list") == []
 
 
+@pytest.mark.slow
 def test_list_shows_what_applies_and_delete_all_only_what_is_named(acl, minikafka) -> None:
     denied = acl("add --user '*' --deny --operation write --topic ord --prefix --host 10.0.0.0/8")
     assert denied == [Acl("User:*", "write", "topic", "ord", "prefixed", "deny", "10.0.0.0/8")]
@@ -118,6 +120,7 @@ def test_options_that_do_not_fit_are_wrong_usage(minikafka: Command, line: str, 
     assert named in outcome.err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("principal", "operation", "resource_type", "name"),
     [

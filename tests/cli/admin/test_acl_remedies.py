@@ -24,6 +24,8 @@ from minikafka.transport.connector import PLAINTEXT
 
 from ...support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 USER = "it's me"
 GROUP = "a $(group)"
 MAX_COMMANDS = 6

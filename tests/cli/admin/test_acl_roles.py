@@ -23,6 +23,8 @@ from minikafka.testing import Broker
 from ...support.commands import Command
 from ...support.waiting import DEADLINE_MS, DEADLINE_S, block_until
 
+pytestmark = pytest.mark.slow
+
 APP = {"sasl.username": "app", "sasl.password": "secret"}
 
 

@@ -4,6 +4,8 @@ import asyncio
 import json
 import re
 
+import pytest
+
 from minikafka import ConfigResource, TopicPartition
 from minikafka.sync import AdminClient, Consumer
 from minikafka.testing.broker import Broker
@@ -11,6 +13,8 @@ from minikafka.testing.ports import ReservedPorts
 
 from ...support.waiting import DEADLINE_MS, block_until
 from ...ui.pages import open_page
+
+pytestmark = pytest.mark.slow
 
 ORDERS = TopicPartition("orders", 0)
 

@@ -10,6 +10,8 @@ from minikafka.testing.broker import Broker
 
 from ...support.commands import Command
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_topic_is_created_listed_described_and_deleted(on_broker: Command) -> None:
     outcome = on_broker(

@@ -12,6 +12,8 @@ from ...support.agreement import Cluster, create_topics
 from ...support.commands import Command
 from ...support.waiting import block_until
 
+pytestmark = pytest.mark.slow
+
 RECORDS, RECORD_BYTES = 300, 10_000
 RATE = 1_000_000
 THROTTLED_RATE = "follower.replication.throttled.rate"

@@ -80,6 +80,7 @@ def secured(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Broker]
         yield broker
 
 
+@pytest.mark.slow
 def test_a_second_user_takes_over_from_the_first(minikafka: Command, secured: Broker) -> None:
     assert minikafka("user", "add", "shop", "--to", "shop") == (0, "saved user shop\n", "")
     assert minikafka("acl", "add", "--user", "shop", "--producer", "--topic", "a").status == 0
@@ -97,6 +98,7 @@ def test_a_second_user_takes_over_from_the_first(minikafka: Command, secured: Br
     assert Path("shop/client.properties").read_text() == before
 
 
+@pytest.mark.slow
 def test_other_accounts_can_read_only_the_authority(minikafka: Command, secured: Broker) -> None:
     Path("private").mkdir(0o700)
     umask = os.umask(0o077)
@@ -115,6 +117,7 @@ def test_other_accounts_can_read_only_the_authority(minikafka: Command, secured:
     }
 
 
+@pytest.mark.slow
 def test_the_last_super_user_stays_and_can_get_a_new_password(minikafka, secured: Broker) -> None:
     users = minikafka("user", "list")
     assert len(users.out.splitlines()) == 3

@@ -119,6 +119,7 @@ def test_wrong_usage_is_refused(tool: list[str], run: Run) -> None:
     assert raised.value.code == 2
 
 
+@pytest.mark.slow
 def test_a_tool_waits_until_the_broker_has_started(monkeypatch: pytest.MonkeyPatch) -> None:
     with closing(Broker()) as broker:
         monkeypatch.setattr(kafka_commands, "sleep", lambda _: broker.start())

@@ -74,6 +74,7 @@ def container(root: Path, environment: dict[str, str]) -> Container:
     return Container(command, root / "data", environment)
 
 
+@pytest.mark.slow
 def test_a_node_has_the_certificate_the_users_and_the_acls_of_the_variables(root: Path):
     ports = ReservedPorts(2)
 
@@ -103,6 +104,7 @@ def test_a_node_has_the_certificate_the_users_and_the_acls_of_the_variables(root
     assert stat.S_IMODE((root / PROPERTIES).stat().st_mode) == 0o600
 
 
+@pytest.mark.slow
 @pytest.mark.long_except("TLSv1.3")
 @pytest.mark.parametrize("version", ["TLSv1.2", "TLSv1.3"])
 def test_the_health_check_needs_no_client_certificate(root: Path, version: str):
@@ -113,6 +115,7 @@ def test_the_health_check_needs_no_client_certificate(root: Path, version: str):
         assert check_health(root) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.long_except("changed0")
 @pytest.mark.parametrize(
     "changed",

@@ -93,6 +93,7 @@ def test_no_data_directory_is_created_in_a_volume_of_kafka(tmp_path: Path, monke
     assert run_node(BrokerConfig()) == 0
 
 
+@pytest.mark.slow
 def test_a_container_that_cannot_write_its_config_starts_and_is_checked_cheaply(tmp_path) -> None:
     for name in "opt", "tmp":
         (tmp_path / name).touch()  # Not even root can create a directory below a file.

@@ -17,6 +17,8 @@ from minikafka.testing.broker import Broker
 from ...support.commands import Command, run_process
 from ...support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.heavy
+
 RECORDS = 20_000
 
 

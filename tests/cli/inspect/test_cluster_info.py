@@ -14,6 +14,8 @@ from minikafka.testing.cluster import Cluster
 from ...support.commands import Command
 from ...support.waiting import DEADLINE_S, block_until
 
+pytestmark = pytest.mark.slow
+
 
 def test_it_names_the_nodes_that_are_down_and_waits_for_them(minikafka: Command, monkeypatch):
     with Cluster("--flush", "os") as cluster:

@@ -39,6 +39,7 @@ def test_no_check_fails_with_a_working_broker(on_broker: Command, shared_broker:
     assert len(table) == 1 + len(findings)
 
 
+@pytest.mark.slow
 def test_an_unreachable_advertised_address_is_bad(minikafka: Command, tmp_path: Path) -> None:
     with socket.socket() as taken:  # Bound but not listening: connections are refused.
         taken.bind(("127.0.0.1", 0))

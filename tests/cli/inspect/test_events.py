@@ -3,9 +3,13 @@
 import json
 import re
 
+import pytest
+
 from minikafka.testing.broker import Broker
 
 from ...support.commands import Command
+
+pytestmark = pytest.mark.slow
 
 
 def test_events_are_sentences_or_json(on_broker: Command):

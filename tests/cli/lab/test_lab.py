@@ -16,6 +16,8 @@ from minikafka.tutorials.labs.workers import Trial, outputs
 from ...support.commands import Command
 from ...support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 SMALL = ("--rate", "100", "--seconds", "0.5", "--work-ms", "10")
 
 

@@ -406,6 +406,7 @@ def test_memory_does_not_grow_with_the_segment(minikafka: Command, tmp_path: Pat
     assert peak_bytes < 16 << 20
 
 
+@pytest.mark.slow
 def test_the_reader_of_a_pipe_may_exit_early(directory: Path) -> None:
     many = f"--records {LOG_NAME} " * 2000
     program = f"{sys.executable} -m minikafka.cli.main log dump {many} | head -n 1"

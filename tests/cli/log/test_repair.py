@@ -10,6 +10,8 @@ from minikafka.testing.broker import Broker
 
 from ...support.commands import Command
 
+pytestmark = pytest.mark.slow
+
 LOG = "00000000000000000000.log"
 
 

@@ -15,6 +15,8 @@ from minikafka.testing.ports import ReservedPorts
 from ...support.commands import Command
 from ...support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Generator[Broker]:

@@ -133,6 +133,7 @@ def in_terminal(*words: str) -> Iterator[tuple[Callable[[str], None], IO[str]]]:
             limit.cancel()
 
 
+@pytest.mark.slow
 def test_ctrl_c_stops_every_node_cleanly(minikafka: Command, tmp_path: Path) -> None:
     with running(tmp_path) as cluster:
         created = minikafka("topic", "create", "t", "--partitions", "9", "-b", cluster.bootstrap)
@@ -143,6 +144,7 @@ def test_ctrl_c_stops_every_node_cleanly(minikafka: Command, tmp_path: Path) -> 
         assert (tmp_path / f"node-{node_id}" / ".kafka_cleanshutdown").exists()
 
 
+@pytest.mark.slow
 def test_a_cluster_can_be_stopped_while_it_starts(tmp_path: Path) -> None:
     process = subprocess.Popen(command(tmp_path), stderr=subprocess.PIPE, text=True)
     children = Path(f"/proc/{process.pid}/task/{process.pid}/children")
@@ -196,6 +198,7 @@ def test_a_killed_node_is_reported_and_can_be_restarted_by_another_command(
                 node.terminate()
 
 
+@pytest.mark.slow
 def test_a_cluster_with_a_web_ui_waits_for_its_user(tmp_path: Path) -> None:
     with running(tmp_path, "--ui", "127.0.0.1:0", nodes=1) as cluster:
         assert "to restart it" in cluster.kill(1)
@@ -262,6 +265,7 @@ def test_a_cluster_does_not_use_the_directory_of_serve(
     assert default_directory(1) == Path("minikafka-data")
 
 
+@pytest.mark.slow
 def test_the_directory_of_a_cluster_of_version_0_1_0_is_still_used(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ):

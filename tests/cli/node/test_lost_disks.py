@@ -16,6 +16,8 @@ from minikafka.testing.broker import BrokerFailed
 from ...support.agreement import Cluster, create_topics
 from ...support.waiting import block_until
 
+pytestmark = pytest.mark.slow
+
 VALUES = [b"%d" % each for each in range(50)]
 END_THE_WAIT = "minikafka topic elect --all --unclean"
 

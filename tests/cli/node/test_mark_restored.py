@@ -8,6 +8,8 @@ from minikafka.testing.broker import Broker, BrokerFailed
 
 from ...support.registries import numbered, registry_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.long_except("0")
 @pytest.mark.parametrize("saved_schemas", [0, 2])

@@ -21,6 +21,8 @@ from ...support.agreement import Cluster
 from ...support.commands import Command, run_process
 from ...support.waiting import DEADLINE_S, block_until
 
+pytestmark = pytest.mark.slow
+
 PRINT_ADDRESSES = (
     "import os; print(*(os.environ[name] for name in "
     "('KAFKA_BOOTSTRAP_SERVERS', 'BOOTSTRAP_SERVERS', 'MINIKAFKA_BOOTSTRAP')))"

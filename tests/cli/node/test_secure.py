@@ -43,6 +43,7 @@ def hosts_of(node: SecuredNode) -> frozenset[str]:
     return certificates.validity(files.keystore.read_bytes(), files.authority.read_bytes()).hosts
 
 
+@pytest.mark.slow
 def test_a_restart_keeps_the_settings_and_needs_the_option(tmp_path: Path, minikafka: Command):
     with Broker("--secure", data_dir=tmp_path / "data") as broker:
         broker.produce("orders", b"apples")
@@ -222,6 +223,7 @@ def process_list() -> str:
     return subprocess.run(["ps", "eww", "-p", ",".join(own)], capture_output=True, text=True).stdout
 
 
+@pytest.mark.slow
 def test_no_secret_is_shown_anywhere(tmp_path: Path, minikafka: Command, monkeypatch):
     monkeypatch.chdir(tmp_path)
     secrets = {name: f"{name}-c0ffee" for name in ("alice", "wrong", "jaas", "key")}

@@ -16,6 +16,8 @@ from minikafka.testing.broker import Broker
 
 from ...support.commands import Command, run_process
 
+pytestmark = pytest.mark.slow
+
 FORBIDDEN_AT_START = (
     "minikafka.broker.node.cluster_member",
     "minikafka.broker.controller.alterations",

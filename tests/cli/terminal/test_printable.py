@@ -56,6 +56,7 @@ def test_only_characters_that_are_not_printable_are_escaped(text: str, shown: st
     assert printable(text) == shown
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -73,11 +74,13 @@ def test_commands_escape_names(minikafka: Command, used_broker: Broker, argument
     assert all(line.isprintable() and not line.startswith("forged") for line in out.split("\n"))
 
 
+@pytest.mark.slow
 def test_json_has_the_exact_name(minikafka: Command, used_broker: Broker):
     out = minikafka("group", "list", "-o", "json", "-b", used_broker.bootstrap_servers).out
     assert json.loads(out)["group"] == NAME
 
 
+@pytest.mark.slow
 def test_completion_leaves_out_such_names(used_broker: Broker):
     context = cli.make_context("minikafka", ["group"])
     context.params["bootstrap"] = Bootstrap(used_broker.bootstrap_servers)

@@ -255,6 +255,7 @@ def test_serve_reads_the_file_in_minikafka_config(
     assert "/no/such/file" in outcome.err
 
 
+@pytest.mark.slow
 def test_the_process_exits_with_the_status_of_the_command() -> None:
     outcome = run_process("serve", "--flush", "never")
     assert outcome.status == 2

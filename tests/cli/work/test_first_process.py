@@ -12,6 +12,8 @@ import pytest
 
 from ...support.waiting import DEADLINE_S, block_until
 
+pytestmark = pytest.mark.slow
+
 UNSHARE = ["unshare", "--map-root-user", "--pid", "--fork", "--kill-child"]
 COMMAND = ["-m", "minikafka.cli.main", "worker", "jobs:handle", "--topic", "t", "--group", "g"]
 SLOW_IMPORT = """

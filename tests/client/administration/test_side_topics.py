@@ -19,6 +19,8 @@ from minikafka.client.administration.side_topics import KEEP_ALL
 from minikafka.client.network.outcome import topic_outcome
 from minikafka.testing import Cluster
 
+pytestmark = pytest.mark.slow
+
 
 async def test_side_topics_are_as_durable_as_their_most_durable_source():
     def reject(record) -> None:

@@ -23,6 +23,8 @@ from minikafka.testing import Cluster
 from ...support import effort
 from ...support.waiting import DEADLINE_S, block_until
 
+pytestmark = pytest.mark.slow
+
 COUNT = 60
 TAKEN = 3
 

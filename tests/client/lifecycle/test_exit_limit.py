@@ -3,7 +3,11 @@
 import subprocess
 import sys
 
+import pytest
+
 from ...support.waiting import DEADLINE_S
+
+pytestmark = pytest.mark.slow
 
 PROGRAM = """
 import asyncio, atexit, concurrent.futures as futures, sys, threading, time

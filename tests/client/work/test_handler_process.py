@@ -39,6 +39,8 @@ from minikafka.tests.client.worker_handlers import (
     note_later,
 )
 
+pytestmark = pytest.mark.slow
+
 
 def record(value: bytes, key: Any = None) -> ConsumerRecord:
     return ConsumerRecord("t", 0, 1, -1, 0, key, value, (), 0)

@@ -57,6 +57,7 @@ async def test_a_record_waits_for_the_answer_about_the_moment_it_was_ready(
     assert errors[0] is None if is_allowed else isinstance(errors[0], NotStarted)
 
 
+@pytest.mark.slow
 def test_a_child_that_is_replaced_is_ready_before_the_question(tmp_path):
     process = HandlerProcess(misbehave, None)
 

@@ -9,6 +9,8 @@ from google.protobuf.descriptor_pb2 import DESCRIPTOR, FileDescriptorProto
 from ...support import effort
 from ..schemas import ENTRY, LINE, TIP, bill, proto
 
+pytestmark = pytest.mark.slow
+
 PROTO2 = r"""syntax = "proto2";
 package shop;
 

@@ -254,12 +254,14 @@ def test_protobuf_reads_what_was_meant(example, shape):
     check_protobuf(*example, shape)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", SHAPES)
 def test_what_protobuf_would_change_is_refused(shape):
     for each in PROTOBUF_MISTAKES:
         check_protobuf(*each, shape)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "value", [{"unit_price": 1, "unitPrice": 2}, {"prices": {"1": 1, "01": 2}}]
 )

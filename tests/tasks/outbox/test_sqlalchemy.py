@@ -90,6 +90,7 @@ def test_a_session_may_join_the_transaction_of_a_test(engine, queues, count_down
     assert queues.enqueued(count_down.queue) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["elsewhere", "isolation_level", "autocommit"])
 def test_a_savepoint_gets_no_begin_in_autocommit_or_another_database(engine, outbox, kind):
     if kind == "autocommit" and sys.version_info < (3, 12):

@@ -17,6 +17,8 @@ from minikafka.testing import Cluster
 from ...support.waiting import until
 from ..worker_processes import WorkerProcesses
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=[1, pytest.param(3, marks=pytest.mark.long)], ids="{} nodes".format)
 def servers(request):

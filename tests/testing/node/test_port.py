@@ -13,6 +13,8 @@ import pytest
 from minikafka.testing.broker import Broker
 from minikafka.testing.node.port import ROUTES
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def url():

@@ -33,6 +33,7 @@ def test_the_name_of_a_task_tells_its_file():
     assert len(names) == len({*names})
 
 
+@pytest.mark.slow
 def test_a_notebook_draws_the_story(monkeypatch: pytest.MonkeyPatch):
     shown = {}
     monkeypatch.setattr(builtins, "display", lambda data, raw: shown.update(data), raising=False)
@@ -51,6 +52,7 @@ def test_a_call_that_blocks_is_ended(call: str, monkeypatch: pytest.MonkeyPatch)
         list(process.check_rules(9, FILES[9]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", [None, "import os; os.write(1, b'null\\n'); os._exit(0)"])
 def test_a_missing_file_or_one_that_ends_python_does_not_pass(source: str | None):
     if source:

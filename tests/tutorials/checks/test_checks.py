@@ -85,6 +85,7 @@ def only_this_chapter(chapter: int, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setitem(PROGRAM_CHECKS, number, PROGRAM_CHECKS[number][: number < 6])
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("only_this_chapter")
 @pytest.mark.parametrize("chapter", CHAPTERS)
 def test_a_chapter_passes_only_when_its_tasks_are_solved(chapter: int, file: Path):
@@ -116,6 +117,7 @@ def test_another_correct_broker_passes(file: Path):
     assert all(check(8, file))
 
 
+@pytest.mark.slow
 def test_a_file_that_is_opened_for_synchronous_writes_needs_no_fsync(file: Path):
     synchronous = 'open(os.open(path, os.O_RDWR | os.O_SYNC), "r+b")'
     file.write_text(changed(stage(1), ('path.open("r+b")', synchronous), (FSYNC, NO_FSYNC)))
@@ -259,6 +261,7 @@ ONE_FOR_EACH_CHAPTER = {each[0]: each for each in MUTANTS}.values()
 BOUNDARY_MUTANTS = [each for each in MUTANTS if each[3] in ("start.magic >= 2", "(log) != offset")]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("only_this_chapter")
 @pytest.mark.parametrize(
     ("chapter", "task", "old", "new", "expected"),
@@ -282,6 +285,7 @@ def test_a_mutant_is_caught(
         assert 3 <= len(missing.story) <= 12
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("chapter", "program", "expected"),
     [
@@ -340,6 +344,7 @@ def test_a_chapter_begins_with_the_file_that_is_there(
     assert expected in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("later", [stage(3), unsolved(5), stage(8)], ids=["3", "5-begun", "8"])
 def test_a_reader_can_return_to_a_finished_chapter(
     later: str, file: Path, monkeypatch: pytest.MonkeyPatch
@@ -392,6 +397,7 @@ time.sleep(60)
 """
 
 
+@pytest.mark.slow
 def test_a_broker_ends_with_the_process_that_started_it(file: Path):
     """A notebook's kernel can be killed before it has stopped its brokers."""
     pid = file.with_name("pid")

@@ -15,6 +15,8 @@ from minikafka.testing.broker import Broker
 
 from ...support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 DEMOS = Path(__file__).parents[3] / "tutorials/demos"
 RESULTS = {
     "producer.py": (", offset ", 12),

@@ -13,6 +13,7 @@ from ...support.waiting import DEADLINE_S
 GUIDE = ROOT / "docs/django.md"
 
 
+@pytest.mark.slow
 def test_the_tests_of_the_invoice_service_pass(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.delenv("PGDATABASE", raising=False)
     command = [sys.executable, INVOICES / "manage.py", "test", "billing.tests"]

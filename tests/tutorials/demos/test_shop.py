@@ -15,6 +15,8 @@ from minikafka.testing import Broker, Queues
 from ...support.applications import SHOP, STATES, states_in_events, write_the_guide
 from ...support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 
 def test_the_tests_of_the_guide_pass(tmp_path: Path):
     write_the_guide(tmp_path)

@@ -3,6 +3,8 @@
 import shutil
 from pathlib import Path
 
+import pytest
+
 from ...support.applications import TOPIC_SHOP
 from ...support.checkout import ROOT
 from ...support.user_tests import run_pytest
@@ -14,6 +16,7 @@ def run_its_tests(directory: Path, *options: str, **environment: str) -> str:
     return run_pytest(directory, (TOPIC_SHOP / "test_shop.py").read_text(), *options, **environment)
 
 
+@pytest.mark.slow
 def test_its_tests_pass(tmp_path: Path):
     output = run_its_tests(tmp_path)
     assert "= 4 passed in" in output, output

@@ -28,6 +28,7 @@ def test_each_row_becomes_an_outcome():
     assert outcomes.latency_s(0) == pytest.approx(0.05)  # It started 20 ms late.
 
 
+@pytest.mark.slow
 async def test_a_program_that_sends_nothing_fails_the_lab(tmp_path: Path):
     with pytest.raises(ChildFailed):
         await Run(Plan(jmeter="true"), "direct", "", tmp_path, lambda *_: None).measure()

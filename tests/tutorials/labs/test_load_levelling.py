@@ -14,6 +14,8 @@ from minikafka.tutorials.labs.load_levelling import Plan, Run
 
 from ...support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 RATE = 200.0
 COUNT = 200
 

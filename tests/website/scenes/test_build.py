@@ -3,7 +3,11 @@
 import subprocess
 import sys
 
+import pytest
+
 from minikafka.website.scenes.build import _sources
+
+pytestmark = pytest.mark.slow
 
 IMPORTED = """
 import sys, minikafka.website.scenes.server

@@ -21,6 +21,7 @@ from ...ui.browser import PROGRAM
 from .visit import PHONE, Site, visit
 
 pytestmark = [
+    pytest.mark.heavy,
     pytest.mark.long,
     pytest.mark.skipif(
         PROGRAM is None or not PYODIDE.is_dir(), reason="needs Chromium, and `make pyodide`"
