@@ -1,5 +1,6 @@
 """Random mistakes in the code that can lose a job or a record: `make mutants-draw`.
 
+scope      the code to change, and its tests
 changes    the small changes that a module allows, each behind a switch
 new_lines  the lines whose logic is new since a commit
 switch     turns one change on, and notes the changes that would affect a test

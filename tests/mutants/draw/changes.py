@@ -1,6 +1,9 @@
 """The small changes that the functions of a module allow.
 
     a call, `raise`, `break`, `continue`, or an assignment to existing state    is left out
+    one target of `a.x, a.y = ...`   keeps its value
+    `+=`, `|=` and the like          become `=`
+    `min(a, b)`, `max(a, b)`         become `a`, or `b`
     a condition                      is always true, or always false
     an operand of `and` or `or`      is ignored
     an operator, `min`, `any`        becomes its neighbour: `<` and `<=`, `+` and `-`, `max`, `all`
@@ -31,15 +34,20 @@ OPERATORS = {
 OPPOSITES = {"min": "max", "max": "min", "any": "all", "all": "any"}
 LOG_LINE = re.compile(r"\w*log\w*\.(debug|info|warning|error|exception|log)\(")
 LEFT_OUT = "is left out"
+STATE = ast.Attribute | ast.Subscript
 
 
 class Change(NamedTuple):
-    """One mistake; `function` of `switch` makes it, with the source text `arguments`."""
+    """One mistake; `function` of `switch` makes it, with the source text `arguments`.
+
+    With `is_on`, the source text `replacement` runs instead of the node.
+    """
 
     node: ast.expr | ast.stmt
     effect: str
     function: str = "is_on"
     arguments: str = ""
+    replacement: str = "pass"
 
     def __str__(self) -> str:
         return f"{self.node.lineno}: `{ast.unparse(self.node):.100}` {self.effect}"
@@ -54,6 +62,7 @@ def changes_in(node: ast.AST, is_in_function: bool = False) -> Iterator[Change]:
         yield from _of_conditions(node)
         yield from _of_expression(node)
     if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+        yield from _of_variables(node)
         for statement in node.body:
             yield from changes_in(statement, True)
     elif not isinstance(node, ast.Raise | ast.Assert | ast.JoinedStr | ast.pattern):
@@ -82,7 +91,9 @@ def with_switches(module: ast.Module, changes: Mapping[int, Change]) -> str:
 def _switched(node: ast.AST, number: int, change: Change) -> ast.AST:
     call = ast.parse(f"_switch.{change.function}({number}, {change.arguments})", mode="eval").body
     if isinstance(node, ast.stmt):
-        return ast.If(ast.UnaryOp(ast.Not(), call), [node], [])
+        return ast.If(call, ast.parse(change.replacement).body, [node])
+    if change.function == "is_on":
+        return ast.IfExp(call, ast.parse(change.replacement, mode="eval").body, node)
     if change.function == "operation":
         call.args += [each for each in ast.iter_child_nodes(node) if isinstance(each, ast.expr)]
     else:
@@ -90,12 +101,38 @@ def _switched(node: ast.AST, number: int, change: Change) -> ast.AST:
     return call
 
 
+def _replaced(node: ast.expr | ast.stmt, wrong: ast.AST) -> Change:
+    text = ast.unparse(ast.fix_missing_locations(wrong))
+    return Change(node, f"becomes `{text:.100}`", replacement=text)
+
+
+def _of_variables(function: ast.AST) -> Iterator[Change]:
+    """Leave out each assignment to a local variable that an earlier line mentions."""
+    nodes = list(ast.walk(function))
+    mentions = [(each.id, each.lineno) for each in nodes if isinstance(each, ast.Name)]
+    mentions += [(each.arg, each.lineno) for each in nodes if isinstance(each, ast.arg)]
+    first_lines = dict(sorted(mentions, reverse=True))
+    for node in nodes:
+        match node:
+            case ast.Assign([ast.Name(name)]) if first_lines[name] < node.lineno:
+                yield Change(node, LEFT_OUT)
+
+
 def _of_statement(node: ast.AST) -> Iterator[Change]:
     match node:
+        case ast.AugAssign(target, value=value):
+            yield Change(node, LEFT_OUT)
+            yield _replaced(node, ast.Assign([target], value))
+        case ast.Assign([ast.Tuple(targets)], value):
+            for kept in (each for each in targets if isinstance(each, STATE)):
+                others = [ast.Name("_") if each is kept else each for each in targets]
+                yield _replaced(node, ast.Assign([ast.Tuple(others)], value))
+        case ast.Assign([_, _, *_] as targets, value):
+            for kept in (each for each in targets if isinstance(each, STATE)):
+                yield _replaced(node, ast.Assign([e for e in targets if e is not kept], value))
         case (
-            ast.Expr(ast.Call() | ast.Await())
+            ast.Expr(ast.Call() | ast.Await() | ast.Yield() | ast.YieldFrom())
             | ast.Assign([ast.Attribute() | ast.Subscript()])
-            | ast.AugAssign()
             | ast.Delete()
             | ast.Raise()
             | ast.Break()
@@ -108,7 +145,16 @@ def _of_statement(node: ast.AST) -> Iterator[Change]:
 
 def _of_conditions(node: ast.AST) -> Iterator[Change]:
     match node:
-        case ast.If(test) | ast.IfExp(test) | ast.comprehension(ifs=[test]):
+        case ast.While(test):
+            yield Change(test, "is always False", "truth", "False")
+        case (
+            ast.If(test)
+            | ast.IfExp(test)
+            | ast.comprehension(ifs=[test])
+            | ast.match_case(guard=ast.expr() as test)
+            | ast.Assign(value=ast.Compare() | ast.UnaryOp(ast.Not()) as test)
+            | ast.Return(ast.Compare() | ast.UnaryOp(ast.Not()) as test)
+        ):
             for wrong in "True", "False":
                 yield Change(test, f"is always {wrong}", "truth", wrong)
         case ast.BoolOp(operator, operands):
@@ -122,8 +168,20 @@ def _of_expression(node: ast.AST) -> Iterator[Change]:
             right, wrong = OPERATORS[type(operator)]
             both = f"lambda a, b: a {right} b, lambda a, b: a {wrong} b"
             yield Change(node, f"has {wrong} for {right}", "operation", both)
+        case ast.Compare(low, [first, second], [middle, high]):
+            yield _replaced(node, ast.Compare(low, [first], [middle]))
+            yield _replaced(node, ast.Compare(middle, [second], [high]))
+            for operators in [_neighbour(first), second], [first, _neighbour(second)]:
+                if operators != node.ops:
+                    yield _replaced(node, ast.Compare(low, operators, [middle, high]))
+        case ast.Call(ast.Name("min" | "max"), [_, _] as both):
+            yield from (_replaced(node, e) for e in both if not isinstance(e, ast.Starred))
         case ast.Name(name, ast.Load()) if name in OPPOSITES:
             yield Change(node, f"becomes {OPPOSITES[name]}", "value", OPPOSITES[name])
         case ast.Constant(int(number)):
             wrong = not number if isinstance(number, bool) else number + 1
             yield Change(node, f"becomes {wrong}", "value", str(wrong))
+
+
+def _neighbour(operator: ast.cmpop) -> ast.cmpop:
+    return {ast.Lt: ast.LtE(), ast.LtE: ast.Lt()}.get(type(operator), operator)

@@ -27,7 +27,9 @@ FIRST_LIMIT_S = 400.0
 PATIENCE_S = 4.0
 MARGIN = 3
 """A test hangs if it takes so many times as long as without the change, and PATIENCE_S more."""
-FILE_COST_S = 0.4
+CPU_PATIENCE_S = 1.5
+"""The same for its CPU time, which ends an endless loop early on a busy machine."""
+FILE_COST_S = 0.05
 """An estimate for the fixtures that the tests of a file share."""
 
 
@@ -108,13 +110,14 @@ class Search:
         return [test for file in _by_file(chosen) for test in file]
 
     def _run(self, tests: list[str], number: int) -> list[Result]:
-        return trials.run([self._tests[each] for each in tests], number, self._limit_s)
+        return trials.run([self._tests[each] for each in tests], number, self._is_overdue)
 
-    def _limit_s(self, test: str) -> float:
-        if test not in self._usual:
-            return FIRST_LIMIT_S
+    def _is_overdue(self, so_far: Result) -> bool:
+        if (usual := self._usual.get(so_far.test)) is None:
+            return so_far.duration_s > FIRST_LIMIT_S
         load = os.getloadavg()[0] / len(os.sched_getaffinity(0))
-        return MARGIN * self._usual[test].duration_s + PATIENCE_S * (1 + load)
+        is_late = so_far.duration_s > MARGIN * usual.duration_s + PATIENCE_S * (1 + load)
+        return is_late or so_far.cpu_s > MARGIN * usual.cpu_s + CPU_PATIENCE_S
 
     def _finding(self, number: int) -> Result | None:
         return next((each for each in self._results(number) if each.outcome != PASSED), None)
@@ -148,8 +151,8 @@ def _call(argument: object) -> None:
 
 
 def _cost_s(usual: Result) -> float:
-    """The CPU time, with a little for the fixtures and for waiting."""
-    return usual.cpu_s + 0.02 + usual.duration_s / 50
+    """The CPU time, with a little for pytest and for waiting."""
+    return usual.cpu_s + 0.002 + usual.duration_s / 50
 
 
 def _by_file(tests: Iterable[str]) -> list[list[str]]:

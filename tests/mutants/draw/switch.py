@@ -9,7 +9,7 @@ import os
 from collections.abc import Callable
 from typing import Any
 
-MAX_CHANGES = 600
+MAX_CHANGES = 4096
 NONE = -1
 VARIABLE = "DRAWN_MUTANT"
 

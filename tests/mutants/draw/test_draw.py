@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from . import switch
-from .__main__ import CODE, ROOT, TESTS
+from . import scope, switch
 from .changes import changes_in, with_switches
 from .new_lines import Line, new_lines
+from .scope import CODE, ROOT, TESTS
 from .search import counts
 from .trials import FAILED, HUNG, PASSED, Result
 
@@ -51,7 +51,7 @@ def test_each_change_differs_from_the_code_and_only_where_it_says_so(monkeypatch
             if changed["parts"](count) != plain["parts"](count):
                 assert switch.affected[number]
                 found.add(number)
-    assert found == set(range(11))
+    assert found == set(range(13)) - {7}  # `count - 1` is always the maximum.
 
 
 @pytest.mark.parametrize(
@@ -70,6 +70,34 @@ def test_a_failure_counts_only_if_its_control_passes_in_time(outcome, control, c
 
 def test_a_line_is_not_new_if_it_has_moved_or_has_only_other_names():
     assert new_lines(DIFF) == {Line(Path("new.py"), 4)}
+
+
+@pytest.mark.parametrize(
+    ("right", "wrong"),
+    [
+        ("a.x = None", "pass"),
+        ("a.x[b] = 0", "pass"),
+        ("b = a", "pass"),
+        ("a.x |= b", "a.x = b"),
+        ("a.x, a.y = b", "a.x, _ = b"),
+        ("a.x = a.y = b", "a.y = b"),
+        ("a.x = max(a.x, b)", "b"),
+        ("return 0 < a <= b", "0 < a < b"),
+    ],
+)
+def test_a_statement_can_be_replaced(right, wrong):
+    changes = changes_in(ast.parse(f"def f(a, b):\n    {right}"))
+    assert wrong in [each.replacement for each in changes if each.function == "is_on"]
+
+
+def test_a_path_chooses_functions_and_the_mirrored_tests():
+    code = ["broker/raft/raft.py::f,g"]
+    assert scope.files_of(code) == {Path("broker/raft/raft.py"): ["f", "g"]}
+    assert [*map(Path, scope.tests_of(code))] == [Path("tests/broker/raft")]
+    module = ast.parse("def f(): ...\ndef h(): ...")
+    assert scope.parts_of(module, ["f"]) == module.body[:1]
+    with pytest.raises(ValueError, match="missing"):
+        scope.parts_of(module, ["f", "missing"])
 
 
 def test_the_listed_code_and_tests_exist():

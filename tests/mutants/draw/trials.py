@@ -32,11 +32,15 @@ class Result(NamedTuple):
     outcome: str
     duration_s: float = 0.0
     cpu_s: float = 0.0
-    """Of all its processes, without the share of the fixtures."""
+    """Of all its processes, with the fixtures that it has set up."""
     affected_by: Sequence[int] = ()
 
 
-def run(tests: Sequence[pytest.Item], change: int, limit_s: Callable[[str], float]) -> list[Result]:
+IsOverdue = Callable[[Result], bool]
+"""Tells from the times that a running test has used whether it hangs."""
+
+
+def run(tests: Sequence[pytest.Item], change: int, is_overdue: IsOverdue) -> list[Result]:
     """Run tests with one change on, up to the first that does not pass."""
     results: list[Result] = []
     ours, theirs = Pipe(duplex=False)
@@ -49,7 +53,7 @@ def run(tests: Sequence[pytest.Item], change: int, limit_s: Callable[[str], floa
         theirs.close()
         try:
             for test in tests:
-                results.append(_receive(ours, test.nodeid, limit_s))
+                results.append(_receive(ours, test.nodeid, child, is_overdue))
                 if results[-1].outcome != PASSED:
                     break
         finally:
@@ -60,11 +64,12 @@ def run(tests: Sequence[pytest.Item], change: int, limit_s: Callable[[str], floa
     return results
 
 
-def _receive(pipe: Connection, test: str, limit_s: Callable[[str], float]) -> Result:
-    began_s = time.monotonic()
+def _receive(pipe: Connection, test: str, child: int, is_overdue: IsOverdue) -> Result:
+    began_s, before_s = time.monotonic(), _cpu_s(child)
     while not pipe.poll(LOOK_EVERY_S):
-        if (waited_s := time.monotonic() - began_s) > limit_s(test):
-            return Result(test, HUNG, waited_s)
+        so_far = Result(test, HUNG, time.monotonic() - began_s, _cpu_s(child) - before_s)
+        if is_overdue(so_far):
+            return so_far
     try:
         return pipe.recv()
     except EOFError:
@@ -80,33 +85,33 @@ def _run_in_fork(
     directory.chmod(0o755)  # Database servers run as other users.
     tempfile.tempdir = os.environ["TMPDIR"] = str(directory)
     (directory / "affected").write_bytes(bytes(MAX_CHANGES))
-    switch, watch = import_module("minikafka._switch"), _Watch(pipe)
+    switch = import_module("minikafka._switch")
     switch.turn_on(change, str(directory / "affected"))
-    tests[0].config.pluginmanager.register(watch)
+    tests[0].config.pluginmanager.register(_Watch(pipe))
+    spent_s = 0.0
     for test, following in zip_longest(tests, tests[1:]):
         switch.affected[:], began_s = bytes(MAX_CHANGES), time.monotonic()
         runtestprotocol(test, log=False, nextitem=following)
         numbers = [number for number, byte in enumerate(switch.affected[:]) if byte]
-        pipe.send(Result(test.nodeid, PASSED, time.monotonic() - began_s, watch.cpu_s, numbers))
+        before_s, spent_s = spent_s, max(spent_s, _cpu_s(os.getpid()))
+        duration_s = time.monotonic() - began_s
+        pipe.send(Result(test.nodeid, PASSED, duration_s, spent_s - before_s, numbers))
 
 
 class _Watch:
-    """The plugin that measures a test, and reports a failure before the fixtures are closed."""
+    """The plugin that reports a failure before the fixtures are closed."""
 
     def __init__(self, pipe: Connection) -> None:
         self._pipe = pipe
-        self.cpu_s = 0.0
-
-    @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_call(self) -> Iterator[None]:
-        before_s = sum(cpu_s for _, cpu_s in _processes_of(os.getpid()))
-        yield
-        self.cpu_s = max(0, sum(cpu_s for _, cpu_s in _processes_of(os.getpid())) - before_s)
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo) -> None:
         if call.excinfo and not call.excinfo.errisinstance(pytest.skip.Exception):
             self._pipe.send(Result(item.nodeid, FAILED))
+
+
+def _cpu_s(session: int) -> float:
+    return sum(cpu_s for _, cpu_s in _processes_of(session))
 
 
 def _processes_of(session: int) -> Iterator[tuple[int, float]]:
