@@ -4,7 +4,7 @@
     words       docstrings, forbidden names, nothing left for later
     shape       relative imports without cycles, PURE modules, empty doors (`__init__.py`) that list
                 their modules, the list of packages, no function that users' tests replace
-    promises    a test file for each module, links and `path::symbol` in the documents,
+    promises    links and `path::symbol` in the documents,
                 a decision for each dependency, a change log for each version
 
 import-linter checks the import rules: see .ci/imports.toml. Every check gathers all that it
@@ -311,6 +311,19 @@ def test_tests_reach_the_parts_of_a_node_through_one_accessor():
         for path in (ROOT / "tests").rglob("*.py")
         for number, line in enumerate(path.read_text().splitlines(), 1)
         if private.search(line)
+    )
+
+
+def test_no_file_imports_a_test_file():
+    """tests/kafka does so on purpose: it runs the same tests against Apache Kafka."""
+    none_of(
+        f"{name(path)}:{node.lineno}: move what it shares with {part} to a module of its own"
+        for path in under("tests", "py")
+        if path.parent != ROOT / "tests/kafka"
+        for node in tree(path).body
+        if isinstance(node, ast.ImportFrom)
+        for part in (*(node.module or "").split("."), *(alias.name for alias in node.names))
+        if part.startswith("test_") or part == "conftest"
     )
 
 
