@@ -38,6 +38,7 @@ from ..client.network.reaching import reach_cluster
 from ..client.options.config import parse_servers
 from ..client.options.config_file import BOOTSTRAP_VARIABLE, DEFAULT_SERVERS, group_protocol_in
 from ..client.producer import Acks
+from ..hosting.system.signals import END_SIGNALS, on_signal, wake_for_signals
 from ..protocol.errors import ErrorCode
 from ..testing.forked_process import BrokerFailed
 from ..transport.connector import PLAINTEXT, Connector
@@ -109,6 +110,7 @@ def run(work: Coroutine[Any, Any, T]) -> T:
     """
     try:
         with asyncio.Runner(loop_factory=new_loop) as runner:
+            wake_for_signals(runner.get_loop())
             return runner.run(work)
     except asyncio.CancelledError as error:
         raise KeyboardInterrupt from error
@@ -148,9 +150,9 @@ def run_until_terminated(work: Coroutine[Any, Any, T], *, ends_by_signal: bool =
                 task.cancel()
             received.append(number)
 
-        for number in (signal.SIGTERM, signal.SIGHUP):
+        for number in END_SIGNALS:
             if signal.getsignal(number) != signal.SIG_IGN:  # `nohup` ignores SIGHUP.
-                asyncio.get_running_loop().add_signal_handler(number, cancel, number)
+                on_signal(number, partial(cancel, number))
         return await task
 
     try:

@@ -1,6 +1,7 @@
 """The environment variables with which a child process finds the same Python and packages.
 
 They are read at import, because a test may later clear the environment or change the directory.
+Without SYSTEMROOT, a process on Windows cannot use sockets.
 """
 
 import os
@@ -14,6 +15,6 @@ def _absolute(paths: str) -> str:
 
 PYTHON_VARIABLES: Final[Mapping[str, str]] = {
     name: _absolute(paths) if name == "PYTHONPATH" else paths
-    for name in ("PYTHONPATH", "PYTHONHOME", "PYTHONUSERBASE", "LD_LIBRARY_PATH")
+    for name in ("PYTHONPATH", "PYTHONHOME", "PYTHONUSERBASE", "LD_LIBRARY_PATH", "SYSTEMROOT")
     if (paths := os.environ.get(name))
 }

@@ -24,6 +24,7 @@ from typing import Any, Final, Self
 from ..transport.addresses import EVERY_INTERFACE, format_address, host_and_port
 from ..transport.shared_port import refuse_shared_port
 from .interpreter import PYTHON_VARIABLES
+from .system.processes import ChildProcess, on_end_of_input, open_shared_socket
 
 STOP_TIMEOUT_S: Final = 5.0
 
@@ -66,7 +67,7 @@ class ServerProcess:
 
     def __init__(self, package: str, listening: socket.socket) -> None:
         self._package, self._listening = package, listening
-        self._process: subprocess.Popen[str] | None = None
+        self._process: ChildProcess | None = None
 
     def __enter__(self) -> Self:
         return self
@@ -85,34 +86,32 @@ class ServerProcess:
             timer.cancel()
 
     def _launch(self, settings: Mapping[str, Any]) -> None:
-        number = self._listening.fileno()
-        self._process = subprocess.Popen(
-            [sys.executable, "-P", "-m", self._package, str(number)],
+        self._process = ChildProcess(
+            ["-P", "-m", self._package],
+            sockets=[self._listening],
             stdin=subprocess.PIPE,
             env={**os.environ, **PYTHON_VARIABLES},
-            pass_fds=[number],
-            process_group=0,  # Ctrl-C reaches the parent only.
             text=True,
         )
         self._listening.close()  # So that clients notice if the child has exited.
         if self._process.stdin is not None:
-            self._process.stdin.write(json.dumps(settings) + "\n")
+            self._process.stdin.write(json.dumps([settings, *self._process.shared_sockets]) + "\n")
             self._process.stdin.flush()
 
 
 def run_child(serve: Callable[[dict[str, Any], socket.socket], Coroutine[Any, Any, None]]) -> None:
     """In the child, call `serve` with the settings and the socket; cancel it when stdin ends."""
-    settings = json.loads(sys.stdin.readline())
+    settings, shared = json.loads(sys.stdin.readline())
 
     async def serve_until_parent_ends() -> None:
         loop = asyncio.get_running_loop()
-        serving = loop.create_task(serve(settings, socket.socket(fileno=int(sys.argv[1]))))
+        serving = loop.create_task(serve(settings, open_shared_socket(shared)))
 
         def stop() -> None:
-            loop.remove_reader(sys.stdin)
-            serving.cancel()
+            with contextlib.suppress(RuntimeError):  # The server has ended by itself.
+                loop.call_soon_threadsafe(serving.cancel)
 
-        loop.add_reader(sys.stdin, stop)
+        on_end_of_input(stop)
         with contextlib.suppress(asyncio.CancelledError):
             await serving
 

@@ -6,8 +6,8 @@ requests take turns. It ends when its stdin is closed, or when a question exceed
 """
 
 import asyncio
+import os
 import pickle
-import signal
 import sys
 from asyncio import StreamReader, StreamWriter
 from asyncio.subprocess import PIPE, Process
@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import nullcontext, suppress
 from typing import Any, Final, TypeVar, cast
 
+from ..hosting.system.processes import OUT_OF_TIME, OWN_SESSION, cpu_time_limit
 from .answers import Answers, Question, Unanswered, answer
 from .errors import Code, RegistryError
 from .formats import questions
@@ -67,7 +68,7 @@ class Parsers:
                     return await self._ask(self._idle.pop(), question)
             command = sys.executable, "-P", "-m", __name__, str(MAX_CPU_S)
             child = await asyncio.create_subprocess_exec(
-                *command, stdin=PIPE, stdout=PIPE, start_new_session=True
+                *command, stdin=PIPE, stdout=PIPE, **OWN_SESSION
             )
             return await self._ask(child, question)
 
@@ -79,7 +80,7 @@ class Parsers:
             size = int.from_bytes(await reader.readexactly(SIZE_BYTES))
             result = pickle.loads(await reader.readexactly(size))  # noqa: S301 - from our child
         except (EOFError, ConnectionError):
-            if await child.wait() == -signal.SIGVTALRM:
+            if await child.wait() == OUT_OF_TIME:
                 return ValueError(f"it cannot be judged within {MAX_CPU_S:g} s of CPU time")
             message = f"The parser has ended with status {child.returncode}; see the log"
             raise RegistryError(Code.INTERNAL_ERROR, message) from None
@@ -98,15 +99,16 @@ async def _end(child: Process) -> None:
 
 def _serve_parent(max_cpu_s: float) -> None:
     sys.setrecursionlimit(RECURSION_LIMIT)
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # End quietly if the parent has gone.
     with suppress(EOFError, pickle.UnpicklingError):
         while True:
             question = pickle.load(sys.stdin.buffer)  # noqa: S301 - from our parent
-            signal.setitimer(signal.ITIMER_VIRTUAL, max_cpu_s)  # Its signal ends the process.
-            data = pickle.dumps(answer(question))
-            signal.setitimer(signal.ITIMER_VIRTUAL, 0)
-            sys.stdout.buffer.write(len(data).to_bytes(SIZE_BYTES) + data)
-            sys.stdout.buffer.flush()
+            with cpu_time_limit(max_cpu_s):
+                data = pickle.dumps(answer(question))
+            try:
+                sys.stdout.buffer.write(len(data).to_bytes(SIZE_BYTES) + data)
+                sys.stdout.buffer.flush()
+            except OSError:  # The parent has gone. A normal exit would flush again, and complain.
+                os._exit(1)
 
 
 if __name__ == "__main__":

@@ -8,12 +8,12 @@ exits. The methods block: where an event loop has to run, call them with `asynci
 """
 
 import asyncio
+import atexit
 import contextlib
 import os
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Callable, Generator, Iterable, Mapping
 from pathlib import Path
@@ -23,6 +23,8 @@ from typing import TYPE_CHECKING, Final, Self, TypeAlias
 from ..broker.log import ownership
 from ..client.work.real_time import monotonic_s
 from ..hosting.interpreter import PYTHON_VARIABLES
+from ..hosting.system.processes import CAN_FORK, ChildProcess
+from ..hosting.system.signals import SIGCONT, SIGKILL, SIGSTOP
 from ..tasks.kit_brokers import note_kit_broker
 from .directories import new_directory, working_directory
 from .faults import Faults
@@ -101,6 +103,7 @@ class Broker(ControlledKafka):
         """The URL of the test port since the last start; see testing/node/port.py."""
         self._test_port: JsonClient | None = None
         self.is_paused = False
+        has_test_port = has_test_port or not environment
         self._program = ["-m", f"{__package__}.node"] if has_test_port else [str(CHILD)]
         self._unreachable: list[int] = []
         self.before_launch: Callable[[], None] = lambda: None
@@ -108,7 +111,7 @@ class Broker(ControlledKafka):
         self._is_ready = False
         self._on_line = on_line
         self._launched_s = 0.0
-        self._process: subprocess.Popen[str] | ForkedProcess | None = None
+        self._process: ChildProcess | ForkedProcess | None = None
         self._log_reader: threading.Thread | None = None
         self._launch_lock = threading.Lock()
         self._start_lock = threading.Lock()
@@ -204,7 +207,7 @@ class Broker(ControlledKafka):
     @property
     def log(self) -> str:
         """The log since the first start."""
-        return self.log_file.read_text(errors="replace") if self.log_file.exists() else ""
+        return self.log_file.read_text("utf-8", "replace") if self.log_file.exists() else ""
 
     def start(self) -> Self:
         """Start unless it runs, and return when it accepts clients. Raises BrokerFailed."""
@@ -275,6 +278,7 @@ class Broker(ControlledKafka):
                 self._test_port.close()
             if process is None:
                 return 0
+            atexit.unregister(self._stop_at_exit)
             with process, _killed_after(process, STOP_TIMEOUT_S):
                 try:
                     self.exit_status = _wait_for_exit(process)
@@ -294,17 +298,17 @@ class Broker(ControlledKafka):
 
     def kill(self) -> None:
         """End the process with SIGKILL: nothing is flushed, and the next start runs recovery."""
-        self.send_signal(signal.SIGKILL)
+        self.send_signal(SIGKILL)
         self.wait()
 
     def pause(self) -> None:
         """Suspend the process (SIGSTOP): connections stay open, and requests get no response."""
-        self.send_signal(signal.SIGSTOP)
+        self.send_signal(SIGSTOP)
         self.is_paused = self.is_running
 
     def resume(self) -> None:
         """Continue a suspended process (SIGCONT)."""
-        self.send_signal(signal.SIGCONT)
+        self.send_signal(SIGCONT)
         self.is_paused = False
 
     def recover(self) -> None:
@@ -314,8 +318,8 @@ class Broker(ControlledKafka):
             self.test_port.request("DELETE", "/faults")
         self.start()
 
-    def send_signal(self, number: signal.Signals) -> None:
-        """Send a signal to the process, if there is one."""
+    def send_signal(self, number: int) -> None:
+        """Send a signal to the process, if there is one; on Windows, only SIGTERM or SIGINT."""
         if self._process is not None:
             self._process.send_signal(number)
 
@@ -327,27 +331,34 @@ class Broker(ControlledKafka):
         if self._temporary:
             shutil.rmtree(self._temporary, ignore_errors=True)
 
-    def _new_process(self, log: int) -> subprocess.Popen[str] | ForkedProcess:
+    def _new_process(self, log: int) -> ChildProcess | ForkedProcess:
         """Start the process with a file descriptor for its log."""
         variables = {k: v for k, v in os.environ.items() if not k.startswith("MINIKAFKA_")}
         if self._temporary:
             variables["MINIKAFKA_FLUSH"] = "os"  # As a variable, so that any option replaces it.
         directory = self._directory if self._directory.exists() else working_directory()
-        if not self.environment:
+        if CAN_FORK and not self.environment:
             return ForkedProcess(self.command, variables, log, directory)
-        return subprocess.Popen(
-            [sys.executable, "-P", *self._program, *self.command],
+        if not CAN_FORK:  # Elsewhere, brokers stop cleanly after this process has exited.
+            atexit.register(self._stop_at_exit)
+        return ChildProcess(
+            ["-P", *self._program, *self.command],
             stdin=subprocess.PIPE,  # See child.py.
             stdout=subprocess.PIPE,
             stderr=log,
-            text=True,
+            encoding="utf-8",
             errors="replace",
             cwd=directory,
             env={**variables, **PYTHON_VARIABLES, **self.environment},
-            # Ctrl-C reaches the parent only. A new session would do that too, but Linux gives each
-            # session an equal share of the processors (autogroup).
-            process_group=0,
         )
+
+    def _stop_at_exit(self) -> None:
+        """Stop before the directory is removed. `stop` needs a thread, which cannot start now."""
+        self.send_signal(signal.SIGTERM)
+        self.resume()
+        if self._process is not None:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._process.wait(STOP_TIMEOUT_S)
 
     def _read_ready_line(self) -> str:
         """Return the line with which the broker reports that it is ready, or "" if it exits."""
@@ -362,7 +373,7 @@ class Broker(ControlledKafka):
             return line
 
     def _read_log(self, output: int, on_line: OnLine) -> None:
-        with open(output, errors="replace") as lines:
+        with open(output, encoding="utf-8", errors="replace") as lines:
             for line in lines:
                 on_line(self.node_id, line.rstrip("\n"))
 
@@ -373,7 +384,7 @@ class Broker(ControlledKafka):
         return tail or f"it logged nothing within {START_TIMEOUT_S:.0f} s"
 
 
-def _wait_for_exit(process: subprocess.Popen[str] | ForkedProcess) -> int:
+def _wait_for_exit(process: ChildProcess | ForkedProcess) -> int:
     if isinstance(process, ForkedProcess):
         return process.wait(2 * STOP_TIMEOUT_S)
     # With a timeout it would call `time.sleep`, which a test may have replaced.
@@ -381,9 +392,7 @@ def _wait_for_exit(process: subprocess.Popen[str] | ForkedProcess) -> int:
 
 
 @contextlib.contextmanager
-def _killed_after(
-    process: subprocess.Popen[str] | ForkedProcess, limit_s: float
-) -> Generator[None]:
+def _killed_after(process: ChildProcess | ForkedProcess, limit_s: float) -> Generator[None]:
     """Kill a process if the block takes too long; a timer also runs if a test freezes the time."""
     timer = threading.Timer(limit_s, process.kill)
     timer.start()

@@ -15,6 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self, TypeAlias
 
+from ..hosting.system.signals import SIGCONT, SIGKILL
 from .broker import SECURE, Broker, BrokerFailed, OnLine
 from .clock_file import read_ahead_s, write_ahead_s
 from .directories import new_directory
@@ -245,12 +246,12 @@ class Cluster(ControlledKafka):
     def stop(self) -> list[int]:
         """Shut down all brokers at the same time, and return their exit statuses."""
         self._send_signal(signal.SIGTERM)
-        self._send_signal(signal.SIGCONT)  # A suspended process would not exit.
+        self._send_signal(SIGCONT)  # A suspended process would not exit.
         return [broker.wait() for broker in self.brokers.values()]
 
     def kill(self) -> None:
         """End all brokers at the same time with SIGKILL."""
-        self._send_signal(signal.SIGKILL)
+        self._send_signal(SIGKILL)
         for broker in self.brokers.values():
             broker.wait()
 
@@ -274,7 +275,7 @@ class Cluster(ControlledKafka):
         if self._authority_dir and not self._data_dir:
             shutil.rmtree(self._authority_dir, ignore_errors=True)
 
-    def _send_signal(self, number: signal.Signals) -> None:
+    def _send_signal(self, number: int) -> None:
         for broker in self.brokers.values():
             broker.send_signal(number)
 

@@ -5,13 +5,12 @@
         tmpq9w8e7r6/                   one for each broker
 
 A process that exits removes its directory. If it is killed, the process that starts its brokers
-does so (`fork_server.py`), and if that is killed too, the next process that runs tests, because the
-directory is no longer locked.
+does so (`fork_server.py`), and otherwise the next process that runs tests, because the directory is
+no longer locked.
 """
 
 import atexit
 import contextlib
-import fcntl
 import functools
 import os
 import re
@@ -19,6 +18,8 @@ import shutil
 import tempfile
 from pathlib import Path
 from typing import Final
+
+from ..hosting.system.processes import claim_directory, register_at_fork
 
 PREFIX: Final = "minikafka-test-"
 MEMORY: Final = Path("/dev/shm")
@@ -41,7 +42,7 @@ def working_directory() -> Path:
 
 def is_temporary(path: str) -> bool:
     """Return whether this path is in a directory that `new_directory` has created."""
-    return re.search(rf"/{PREFIX}\w{{8}}/tmp\w{{8}}/", path) is not None
+    return re.search(rf"/{PREFIX}\w{{8}}/tmp\w{{8}}/", path.replace(os.sep, "/")) is not None
 
 
 def process_directory() -> Path:
@@ -65,44 +66,42 @@ def locked_directory(parent: Path, prefix: str) -> Path:
         _remove_if_abandoned(abandoned)
     while True:
         directory = Path(tempfile.mkdtemp(prefix=prefix, dir=parent))
-        with contextlib.suppress(FileNotFoundError):
-            _lock(directory, fcntl.LOCK_EX)
+        with contextlib.suppress(FileNotFoundError, BlockingIOError):
+            lock = claim_directory(directory)
             if directory.exists():  # Another process may have removed it before it was locked.
-                atexit.register(_remove, directory, os.getpid())
+                atexit.register(_remove_at_exit, directory, lock, os.getpid())
                 return directory
 
 
-os.register_at_fork(after_in_child=_new_process_directory.cache_clear)
+register_at_fork(after_in_child=_new_process_directory.cache_clear)
 
 
 def location() -> Path:
     """Return TMPDIR if it is set, else a file system in memory if there is a large one."""
-    if "TMPDIR" not in os.environ and os.access(MEMORY, os.W_OK):
-        system = os.statvfs(MEMORY)
-        if system.f_bavail * system.f_frsize >= MIN_FREE_BYTES:
-            return MEMORY
+    # On Windows the path is not absolute, and would name a folder of the current drive.
+    has_memory = MEMORY.is_absolute() and os.access(MEMORY, os.W_OK)
+    if (
+        "TMPDIR" not in os.environ
+        and has_memory
+        and shutil.disk_usage(MEMORY).free >= MIN_FREE_BYTES
+    ):
+        return MEMORY
     return Path(tempfile.gettempdir())
 
 
 def _remove_if_abandoned(directory: Path) -> None:
     with contextlib.suppress(OSError):  # Locked, removed meanwhile, or of another user.
-        descriptor = _lock(directory, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        shutil.rmtree(directory, ignore_errors=True)
-        os.close(descriptor)
+        _remove(directory, claim_directory(directory))
 
 
-def _lock(directory: Path, operation: int) -> int:
-    """Lock a directory until the returned descriptor is closed, or this process has exited."""
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-    try:
-        fcntl.flock(descriptor, operation)
-    except OSError:
-        os.close(descriptor)
-        raise
-    return descriptor
-
-
-def _remove(directory: Path, owner: int) -> None:
-    """Remove the directory at exit, but not when a fork of its owner exits."""
+def _remove_at_exit(directory: Path, lock: int, owner: int) -> None:
+    """Remove the directory, but not when a fork of its owner exits."""
     if os.getpid() == owner:
-        shutil.rmtree(directory, ignore_errors=True)
+        _remove(directory, lock)
+
+
+def _remove(directory: Path, lock: int) -> None:
+    shutil.rmtree(directory, ignore_errors=True)
+    with contextlib.suppress(OSError):
+        os.close(lock)
+        directory.rmdir()  # On Windows, the open lock may have prevented that.

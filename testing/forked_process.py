@@ -14,10 +14,8 @@ import functools
 import json
 import os
 import select
-import signal
 import socket
 import subprocess
-import sys
 import threading
 from collections.abc import Mapping, Sequence
 from itertools import count
@@ -25,6 +23,8 @@ from pathlib import Path
 from typing import Any, Final, Self
 
 from ..hosting.interpreter import PYTHON_VARIABLES
+from ..hosting.system.processes import ChildProcess, register_at_fork
+from ..hosting.system.signals import SIGKILL
 from .directories import process_directory, working_directory
 
 MAX_RESPONSE_BYTES: Final = 1 << 12
@@ -43,17 +43,16 @@ class ForkServer:
         self._numbers = count(1)
         self._control, theirs = socket.socketpair()
         # The server exits when the connection ends, so no fork of this process may keep it open.
-        os.register_at_fork(after_in_child=self._control.close)
+        register_at_fork(after_in_child=self._control.close)
         directory = process_directory()
         self._log_file = directory / "fork_server.log"
         with theirs, self._log_file.open("wb") as log:
-            self._process = subprocess.Popen(
-                [sys.executable, "-P", "-m", f"{__package__}.fork_server", directory],
+            self._process = ChildProcess(
+                ["-P", "-m", f"{__package__}.fork_server", str(directory)],
                 stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
                 stderr=log,  # An inherited one would stay open after the parent.
                 env={**os.environ, **PYTHON_VARIABLES},
-                process_group=0,  # See `broker.py`.
             )
         atexit.register(self.close, os.getpid())
 
@@ -97,7 +96,7 @@ class ForkServer:
 
 
 _new_server: Final = functools.cache(ForkServer)
-os.register_at_fork(after_in_child=_new_server.cache_clear)
+register_at_fork(after_in_child=_new_server.cache_clear)
 
 
 def fork_server() -> ForkServer:
@@ -168,7 +167,7 @@ class ForkedProcess:
 
     def kill(self) -> None:
         """Send SIGKILL."""
-        self.send_signal(signal.SIGKILL)
+        self.send_signal(SIGKILL)
 
     def _wait(self, timeout_s: float) -> int | None:
         has_exited = self._has_exited(timeout_s)
@@ -177,7 +176,7 @@ class ForkedProcess:
                 try:
                     self._status = self._server.request({"wait": self.pid})
                 except BrokerFailed:
-                    self._status = -signal.SIGKILL  # Unknown: the server was killed.
+                    self._status = -SIGKILL  # Unknown: the server was killed.
             return self._status
 
     def _has_exited(self, timeout_s: float) -> bool:

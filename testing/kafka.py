@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from ..client.options.security_options import security_options_of
 from ..client.work.real_time import block_for, monotonic_s
+from ..hosting.system.processes import CAN_FORK
 from .environment import set_variables
 from .forked_process import fork_server
 from .own_client import CLIENT_ID
@@ -186,7 +187,8 @@ class Kafka(ABC):
     @staticmethod
     def _load_client() -> None:
         """Import the client while the fork server imports the broker."""
-        fork_server()
+        if CAN_FORK:
+            fork_server()
         from . import client
 
         client.prepare()

@@ -6,6 +6,7 @@ one: the dates would be wrong, and `cryptography` would keep freezegun's class f
 """
 
 import os
+import subprocess
 import tempfile
 import threading
 from collections.abc import Sequence
@@ -14,6 +15,8 @@ from typing import Final
 
 from ..broker.node.data_dir import SECURITY_DIRECTORY
 from ..broker.security.directory import SecurityDirectory
+from ..hosting.interpreter import PYTHON_VARIABLES
+from ..hosting.system.processes import CAN_FORK, ChildProcess
 from .forked_process import BrokerFailed, ForkedProcess
 from .ports import HOST
 
@@ -32,12 +35,24 @@ def equip(cluster_dir: Path, node_dir: Path) -> None:
     options = f"--authority={files_in(cluster_dir).path}", f"--to={files_in(node_dir).path}"
     with (
         _lock,
-        tempfile.TemporaryFile("w+", errors="replace") as errors,
-        ForkedProcess(["certificate", HOST, *options], os.environ, errors.fileno()) as command,
+        tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace") as errors,
+        _start(["certificate", HOST, *options], errors.fileno()) as command,
     ):
         if command.wait(TIMEOUT_S):
             errors.seek(0)
             raise BrokerFailed(errors.read().strip().removeprefix("minikafka: "))
+
+
+def _start(arguments: Sequence[str], stderr: int) -> ForkedProcess | ChildProcess:
+    if CAN_FORK:
+        return ForkedProcess(arguments, os.environ, stderr)
+    return ChildProcess(
+        ["-P", "-m", "minikafka.cli.main", *arguments],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=stderr,
+        env={**os.environ, **PYTHON_VARIABLES},
+    )
 
 
 def read_settings(node_dirs: Sequence[Path]) -> dict[str, str]:

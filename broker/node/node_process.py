@@ -8,10 +8,10 @@ the node fails                       the process ends without further responses 
 
 import asyncio
 import logging
-import signal
 from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
+from ...hosting.system.signals import STOP_SIGNALS, on_signal
 from ...transport.descriptors import raise_descriptor_limit
 from ..config.broker import BrokerConfig
 from ..log.files import StorageError, StorageFailed
@@ -80,8 +80,8 @@ async def _start_unless_signalled(node: Node) -> bool:
         elif not node.stopping.done():
             node.stopping.set_result(None)
 
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stop_soon)
+    for number in STOP_SIGNALS:
+        on_signal(number, stop_soon)
     try:
         await starting
     except asyncio.CancelledError:

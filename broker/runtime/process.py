@@ -10,6 +10,8 @@ import time
 from collections import deque
 from typing import NamedTuple
 
+from ...hosting.system.processes import trim_heap
+
 MIN_JUMP_MS = 1000
 """Smaller changes of the system's clock are corrections, and do not matter for idle data."""
 MAX_JUMPS = 1000
@@ -134,8 +136,4 @@ def release_memory(collect_garbage: bool = False) -> None:
     """
     if collect_garbage and _freeze_survivors in gc.callbacks:
         gc.collect()
-    import ctypes  # Imported on use, for a fast start.
-
-    trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
-    if trim is not None:
-        trim(0)
+    trim_heap()

@@ -33,6 +33,7 @@ from ...broker.log.files import Files, StorageError
 from ...broker.raft.messages import UnknownRecord
 from ...broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
 from ...broker.raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
+from ...hosting.system.signals import STOP_SIGNALS, on_signal
 from ...protocol.primitives import ProtocolError
 from ...testing import cluster_server
 from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
@@ -322,8 +323,8 @@ async def _run(
 ) -> int:
     """Run the nodes until a signal; return 1 if a node did not stop cleanly."""
     stopping = asyncio.Event()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        asyncio.get_running_loop().add_signal_handler(number, stopping.set)
+    for number in STOP_SIGNALS:
+        on_signal(number, stopping.set)
     signal_task = asyncio.create_task(stopping.wait())
     nodes_task = asyncio.create_task(
         _run_nodes(cluster, log, is_restarting, on_ready, has_page=has_page)

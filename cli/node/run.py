@@ -26,6 +26,13 @@ import click
 
 from ...broker.config.addresses import LAST_PORT
 from ...broker.config.broker import MAX_INT32
+from ...hosting.system.processes import running_command
+from ...hosting.system.signals import (
+    END_SIGNALS,
+    KEYBOARD_SIGNALS,
+    USER_SIGNALS,
+    gets_keyboard_signals,
+)
 from ...protocol.errors import KafkaError
 from ...testing.broker import SECURE, BrokerFailed
 from ...testing.cluster import Cluster
@@ -39,15 +46,7 @@ from .node_options import build_config, read_pairs
 from .secure_option import secure_option
 
 FAULTS_VARIABLE: Final = "MINIKAFKA_FAULTS"
-SIGNALS: Final = (
-    signal.SIGINT,
-    signal.SIGQUIT,
-    signal.SIGTERM,
-    signal.SIGHUP,
-    signal.SIGUSR1,
-    signal.SIGUSR2,
-)
-KEYBOARD_SIGNALS: Final = (signal.SIGINT, signal.SIGQUIT)
+SIGNALS: Final = frozenset({*KEYBOARD_SIGNALS, *END_SIGNALS, *USER_SIGNALS})
 POLL_S: Final = 0.02
 SIGNAL_STATUS: Final = 128
 
@@ -280,9 +279,13 @@ class Child:
         if self._early_signals:
             return SIGNAL_STATUS + self._early_signals[0]
         try:
-            self._process = subprocess.Popen(command, env=environment)
+            with running_command(command, environment) as process:
+                return self._wait_for(process)
         except OSError as error:
             raise CannotRun(f"cannot run {command[0]}: {error.strerror}") from error
+
+    def _wait_for(self, process: subprocess.Popen[bytes]) -> int:
+        self._process = process
         for number in self._early_signals:  # They arrived while `Popen` started the command.
             self._process.send_signal(number)
         # A blocking wait would miss a signal that comes just before it, or goes to another thread.
@@ -294,17 +297,5 @@ class Child:
         """Pass a signal on, or note it if the command has not started yet."""
         if self._process is None:
             self._early_signals.append(number)
-        elif number not in KEYBOARD_SIGNALS or not is_in_foreground():
+        elif number not in KEYBOARD_SIGNALS or not gets_keyboard_signals():
             self._process.send_signal(number)
-
-
-def is_in_foreground() -> bool:
-    """Return whether Ctrl-C in the terminal reaches this process, and so the command as well."""
-    try:
-        terminal = os.open(os.ctermid(), os.O_RDONLY)
-    except OSError:
-        return False
-    try:
-        return os.tcgetpgrp(terminal) == os.getpgrp()
-    finally:
-        os.close(terminal)
