@@ -562,6 +562,18 @@ class Log:
             if segment is not self._segments[-1] and segment not in self._warm:
                 segment.rest()
 
+    def attach(
+        self, on_roll: Callable[[int], None], has_right_epoch: Callable[[BatchHeader], bool]
+    ) -> None:
+        """Connect the log to its partition, when that has finished loading.
+
+        From now on, `headers` also verifies the batches that log recovery has read, because they
+        can be damaged later.
+        """
+        self.on_roll = on_roll
+        self.expected.has_right_epoch = has_right_epoch
+        self.scanned_offset = MAX_OFFSET
+
     def forget_aborted(self) -> None:
         """Distrust all transaction indexes: the caller completes `aborted` from the start."""
         self.aborted.truncate_to_end(0)

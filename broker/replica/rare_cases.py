@@ -38,7 +38,7 @@ class Elections:
         "unverified_batch",
     )
 
-    def __init__(self) -> None:
+    def __init__(self, loaded_high_watermark: int, unverified_batch: BatchHeader | None) -> None:
         self.elr: tuple[int, ...] = ()
         """The eligible leader replicas: those outside the ISR that may be elected."""
         self.unclean_epoch = NO_EPOCH
@@ -48,11 +48,11 @@ class Elections:
         Such a leader may lack acknowledged records."""
         self.matched_epoch = NO_EPOCH
         """The last leader epoch in which a fetch has shown that the leader has all our records."""
-        self.loaded_high_watermark = 0
+        self.loaded_high_watermark = loaded_high_watermark
         """The high watermark in the checkpoint when the log was opened. If the leader epochs of
         later records are damaged, the replica reports this position, and not its log end, in an
         election after a crash."""
-        self.unverified_batch: BatchHeader | None = None
+        self.unverified_batch = unverified_batch
         """The last batch of the log after a start, if it is uncommitted or no checkpoint confirms
         its leader epoch. No checksum covers that field, and a wrong epoch could hide that the log
         has diverged. So a follower first compares this batch with the leader's."""
@@ -111,14 +111,14 @@ class StartCheck:
         "may_lead",
     )
 
-    def __init__(self) -> None:
-        self.claimed_start: int | None = None
+    def __init__(self, claimed_start: int | None = None, *, had_checkpoint: bool = True) -> None:
+        self.claimed_start = claimed_start
         """The log start offset that this replica's files show, while it still has to be compared
         with those of the other replicas. None once it is confirmed."""
-        self.had_checkpoint = True
+        self.had_checkpoint = had_checkpoint
         """False if the log had no checkpoint, so that its start offset is known only from the file
         name of its first segment."""
-        self.may_lead = True
+        self.may_lead = claimed_start is None
         """False while this replica must not serve as leader, because its log start offset is still
         being compared with those of the other replicas."""
         self.leaving_earlier: tuple[int, ...] = ()
