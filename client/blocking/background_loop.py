@@ -344,15 +344,7 @@ def end_process(is_in_handler: bool = False) -> bool:
 
 
 def log_outside_loop(logger: logging.Logger) -> None:
-    """Let another thread call the handlers, if the background loop logs with this logger.
-
-    The logger also does without its cache of levels. That needs the lock of `logging`, which Ctrl-C
-    can leave held.
-    """
-
-    def is_enabled_for(level: int) -> bool:
-        is_off = logger.disabled or level <= logger.manager.disable
-        return not is_off and level >= logger.getEffectiveLevel()
+    """Let another thread call the handlers, if the background loop logs with this logger."""
 
     def is_outside(record: logging.LogRecord) -> bool:
         background = _loops.get(os.getpid())
@@ -362,8 +354,25 @@ def log_outside_loop(logger: logging.Logger) -> None:
             background.logs.add(partial(logger.handle, record))
         return False
 
-    logger.isEnabledFor = is_enabled_for
     logger.filters.insert(0, is_outside)
+
+
+def check_levels_without_lock(logger: logging.Logger) -> None:
+    """Let this logger check its level without the global lock of `logging`.
+
+    `Logger.isEnabledFor` takes that lock to fill its cache, so even a disabled `log.debug` could
+    block the loop: `dictConfig` holds the lock while it creates a handler, which may wait for a
+    client, and Ctrl-C can leave it held. The replacement gives the same answers without a cache.
+
+    No hook of `logging` can do this. Filters run after the check, and `setLoggerClass` does not
+    affect existing loggers, such as that of asyncio.
+    """
+
+    def is_enabled_for(level: int) -> bool:
+        is_off = logger.disabled or level <= logger.manager.disable
+        return not is_off and level >= logger.getEffectiveLevel()
+
+    logger.isEnabledFor = is_enabled_for
 
 
 # Handlers run in reverse order. So those that the program registers can still use their clients.

@@ -39,7 +39,7 @@ All clients of a process share one background loop (`client/blocking/background_
 import logging
 
 from .admin import AdminClient, DeadLetterTopic
-from .background_loop import log_outside_loop
+from .background_loop import check_levels_without_lock, log_outside_loop
 from .cluster import Broker, BrokerTopic, Cluster, Partition, Replica, Topic
 from .consumer import Consumer
 from .producer import Producer
@@ -63,3 +63,4 @@ __all__ = [
 for name in list(logging.root.manager.loggerDict):
     if name == "asyncio" or name.startswith("minikafka.client."):
         log_outside_loop(logging.getLogger(name))
+        check_levels_without_lock(logging.getLogger(name))
