@@ -421,21 +421,22 @@ class Parts:
 
     @cached_property
     def _context(self) -> Context:
+        ports, slots = self._node.ports, self.config.max_incremental_fetch_session_cache_slots
         return Context(
-            self.live,
-            self.controller,
-            self._producer_ids,
-            self.replicas,
-            self.store,
-            self.housekeeping,
-            FetchSessions(self.config.max_incremental_fetch_session_cache_slots, self._node.random),
-            ImplicitSessions(self.config.max_incremental_fetch_session_cache_slots),
-            self.coordinators,
-            self.clock,
-            RefusalLog(self._loop.time),
-            self._node.ports.clients,
-            self._node.ports.advertised,
-            self._node.ports.advertised_control,
+            live=self.live,
+            controller=self.controller,
+            producer_ids=self._producer_ids,
+            replicas=self.replicas,
+            store=self.store,
+            housekeeping=self.housekeeping,
+            fetch_sessions=FetchSessions(slots, self._node.random),
+            implicit_sessions=ImplicitSessions(slots),
+            coordinators=self.coordinators,
+            clock=self.clock,
+            refusals=RefusalLog(self._loop.time),
+            listeners=ports.clients,
+            advertised=ports.advertised,
+            control=ports.advertised_control,
         )
 
     def _add_gate(self, context: Context) -> None:
@@ -569,7 +570,14 @@ class Parts:
         features = tuple(SupportedFeature(*each) for each in SUPPORTED_FEATURES.items())
         # No other node needs the incarnation and the addresses.
         registration = RegisterBroker(
-            node_id, "", "", 0, "", 0, is_lossless=is_lossless, features=features
+            broker_id=node_id,
+            incarnation="",
+            host="",
+            port=0,
+            control_host="",
+            control_port=0,
+            is_lossless=is_lossless,
+            features=features,
         )
         await self._commit(lambda image: skip_leader_epochs(image, self._dir.restored_epoch))
         await self._commit(

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from ..transaction.coordinator import TransactionCoordinator
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Context:
     """The parts of a node that request handlers use."""
 

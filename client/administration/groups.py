@@ -299,15 +299,28 @@ def _description(
     | ShareGroupDescribeResponseGroup,
     coordinator: BrokerAddress | None,
 ) -> GroupDescription:
-    described = partial(GroupDescription, group.group_id, group.group_state)
     if isinstance(group, DescribeGroupsResponseGroup):
         is_consumer = group.protocol_type == CONSUMER_PROTOCOL_TYPE
-        members = _in_order(_classic_member(each, is_consumer) for each in group.members)
-        return described(group.protocol_type, group.protocol_data, coordinator, members)
+        return GroupDescription(
+            group_id=group.group_id,
+            state=group.group_state,
+            protocol_type=group.protocol_type,
+            protocol=group.protocol_data,
+            coordinator=coordinator,
+            members=_in_order(_classic_member(each, is_consumer) for each in group.members),
+        )
     kind = SHARE if isinstance(group, ShareGroupDescribeResponseGroup) else CONSUMER
-    members = _in_order(map(_member, group.members))
-    epochs = group.group_epoch, group.assignment_epoch
-    return described(kind, group.assignor_name, coordinator, members, kind, *epochs)
+    return GroupDescription(
+        group_id=group.group_id,
+        state=group.group_state,
+        protocol_type=kind,
+        protocol=group.assignor_name,
+        coordinator=coordinator,
+        members=_in_order(map(_member, group.members)),
+        type=kind,
+        epoch=group.group_epoch,
+        assignment_epoch=group.assignment_epoch,
+    )
 
 
 def _in_order(members: Iterable[GroupMember]) -> tuple[GroupMember, ...]:
