@@ -319,22 +319,25 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
         return Reply(member.member_id, member.epoch)
 
     def _update(self, member: ConsumerMember, heartbeat: ConsumerHeartbeat) -> None:
-        self._set(member, rebalance_timeout_ms=heartbeat.rebalance_timeout_ms)
+        member.rebalance_timeout_ms = self._merge(
+            member, member.rebalance_timeout_ms, heartbeat.rebalance_timeout_ms
+        )
         super()._update(member, heartbeat)
         if member.regex and self._match(member.regex, heartbeat):
             self._find_topics()
             self.raise_epoch(f"other topics match {loggable(member.regex)}")
 
     def _subscribe(self, member: ConsumerMember, heartbeat: ConsumerHeartbeat) -> bool:
-        before = member.regex
-        has_other_regex = self._set(member, regex=heartbeat.regex)
-        if has_other_regex:
-            self._drop_regex(before)
+        old_regex, old_assignor = member.regex, member.assignor
+        member.regex = self._merge(member, old_regex, heartbeat.regex)
+        if member.regex != old_regex:
+            self._drop_regex(old_regex)
             if member.regex:
                 self._regex_counts[member.regex] += 1
                 self._match(member.regex, heartbeat)
-        has_other_assignor = self._set(member, assignor=heartbeat.assignor)
-        return super()._subscribe(member, heartbeat) or has_other_regex or has_other_assignor
+        member.assignor = self._merge(member, old_assignor, heartbeat.assignor)
+        has_changed = member.regex != old_regex or member.assignor != old_assignor
+        return super()._subscribe(member, heartbeat) or has_changed
 
     def _match(self, regex: str, heartbeat: ConsumerHeartbeat) -> bool:
         """Find the topics of a regular expression, unless they are known; True if they change."""

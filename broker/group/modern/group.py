@@ -144,6 +144,7 @@ class ModernMember:
 
 MemberT = TypeVar("MemberT", bound=ModernMember)
 HeartbeatT = TypeVar("HeartbeatT", bound=Heartbeat)
+T = TypeVar("T")
 
 
 class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
@@ -382,8 +383,9 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
     def _update(self, member: MemberT, heartbeat: HeartbeatT) -> None:
         """Take the values of a heartbeat, and raise the group epoch if they concern the target."""
         is_new = member.previous_epoch == LEAVE_EPOCH and member.epoch == JOIN_EPOCH
-        self._set(member, client_id=heartbeat.client_id, client_host=heartbeat.client_host)
-        self._set(member, rack_id=heartbeat.rack_id)
+        member.client_id = self._merge(member, member.client_id, heartbeat.client_id)
+        member.client_host = self._merge(member, member.client_host, heartbeat.client_host)
+        member.rack_id = self._merge(member, member.rack_id, heartbeat.rack_id)
         if self._subscribe(member, heartbeat) or is_new:
             self._find_topics()
             self.raise_epoch(f"{member} has {'joined' if is_new else 'subscribed to other topics'}")
@@ -391,20 +393,21 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
     def _subscribe(self, member: MemberT, heartbeat: HeartbeatT) -> bool:
         """Take the subscription of a heartbeat, and return whether it has changed."""
         before = member.topic_names
-        if not self._set(member, topic_names=heartbeat.topic_names):
+        member.topic_names = self._merge(member, before, heartbeat.topic_names)
+        if member.topic_names is before:
             return False
         self._count(before, member.topic_names)
         return True
 
-    def _set(self, member: MemberT, **values: object) -> bool:
-        """Set the stored attributes of a member whose values are not None; True if any changes."""
-        has_changed = False
-        for name, value in values.items():
-            if value is not None and value != getattr(member, name):
-                setattr(member, name, value)
-                self._touch(self.record_types.member, member.member_id)
-                has_changed = True
-        return has_changed
+    def _merge(self, member: MemberT, stored: T, sent: T | None) -> T:
+        """Return the next value of a member's field, and mark its record as unsaved if it is new.
+
+        If the heartbeat has `sent` None or an equal value, the result is the object `stored`.
+        """
+        if sent is None or sent == stored:
+            return stored
+        self._touch(self.record_types.member, member.member_id)
+        return sent
 
     def _count(self, before: Iterable[str], after: Iterable[str]) -> None:
         """Count the topics of a subscription that has changed."""
