@@ -9,13 +9,15 @@ continues with the next one. Apache Kafka does not report these steps: Unsupport
 
 import asyncio
 import time
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Iterator
+from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
-from ..client.cluster import Partition, Topic
+from ..client.cluster import Partition
 from ..client.errors import CannotConnect, KafkaError, KafkaTimeout, UnsupportedByCluster
 from ..client.node_events import NodeEventReader, chapter_of
 from ..protocol.control import Movement, Movements, NodeEvent
+from ..protocol.primitives import NO_EPOCH
 from .reading import PART_TIMEOUT_S, ClusterReader, Fields, id_of
 from .source import url_of
 
@@ -58,44 +60,94 @@ class LiveReader:
         """
         cluster, _ = await self._reader.connect()
         partition = await self._reader.find_partition(topic, index)
-        state = _first_state(cluster.topics[topic])
-        leader, epoch, next_sequence = partition.leader, -1, 0
+        tracker = _PartitionTracker(partition, id_of(cluster.topics[topic]))
         while True:
-            found = await _movements_of(partition, leader, next_sequence)
-            if found is not None and found.movements:
-                end = found.movements[-1].written_offset
-                if found.leader_epoch <= epoch and end < state["watermark"]:
-                    found = None  # The topic was created again. New metadata have its id.
-                else:
-                    epoch = found.leader_epoch
-            if found is not None:
-                # The first answer may contain old movements, because of another page.
-                movements = found.movements if next_sequence else found.movements[-1:]
-                next_sequence = found.next_sequence
-                for each in movements:
-                    state = {**state, **_state(partition, found, each)}
-                    yield state
-            roles = _roles(partition, found)
-            # Within an epoch, the last report of the leader is newer than the metadata.
-            is_newer = found is not None or roles["epoch"] != state.get("epoch")
-            if is_newer and roles != {name: state.get(name) for name in roles}:
-                has_new_leader = state.get("leader") != roles["leader"]
-                state = {**state, **roles, "time": _now_ms()}
-                if has_new_leader:
-                    state["ends"] = {}  # Only the new leader knows them.
+            found = await _movements_of(partition, tracker.leader, tracker.next_sequence)
+            if found is not None and tracker.is_of_new_topic(found):
+                found = None  # It has to wait for new metadata, which have the topic's id.
+            for state in tracker.advance(found):
                 yield state
             await asyncio.sleep(MOVEMENTS_POLL_S)
-            if found is None and leader is not None:
+            if found is None and tracker.leader is not None:
                 self._reader.forget_leaders()
             try:
                 await self._reader.find_partition(topic, index)  # This updates `partition` too.
             except (CannotConnect, KafkaTimeout):
                 continue  # The last state stays.
-            first_state = _first_state(cluster.topics[topic])
-            if first_state["topic_id"] != state["topic_id"]:
-                state, leader = first_state, None  # This also resets the sequence number.
-            if partition.leader != leader:
-                leader, next_sequence = partition.leader, 0
+            tracker.follow_metadata(id_of(cluster.topics[topic]))
+
+
+@dataclass(frozen=True, slots=True)
+class _Roles:
+    """The leader and the replicas of a partition. The names are keys of the page's JSON."""
+
+    leader: int | None
+    epoch: int
+    replicas: tuple[int, ...]
+    isr: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class _Offsets:
+    """A `Movement` under the keys of the page's JSON; the defaults apply until the first one."""
+
+    ends: dict[int, int] = field(default_factory=dict[int, int])
+    """The end of each replica's log, by node id."""
+    flushed: int = 0
+    watermark: int = 0
+    waiting: int = 0
+    is_sampled: bool = False
+
+
+class _PartitionTracker:
+    """Turns the reports of a partition's leaders, and its metadata, into states for the page."""
+
+    def __init__(self, partition: Partition, topic_id: str | None) -> None:
+        self.leader = partition.leader
+        """The node to ask for movements."""
+        self.next_sequence = 0
+        """The first movement to ask for; 0 until this leader has reported one."""
+        self._partition = partition
+        self._topic_id = topic_id
+        self._movement_epoch = NO_EPOCH
+        self._roles: _Roles | None = None
+        self._offsets = _Offsets()
+
+    def is_of_new_topic(self, found: Movements) -> bool:
+        """Return whether the topic was created again: records are gone without an election."""
+        if not found.movements or found.leader_epoch > self._movement_epoch:
+            return False
+        return found.movements[-1].written_offset < self._offsets.watermark
+
+    def advance(self, found: Movements | None) -> Iterator[Fields]:
+        """Yield a state for each change; `found` is None if the leader has not answered."""
+        roles = _roles(self._partition, found)
+        if found is not None:
+            # The first answer may contain old movements, because of another page.
+            movements = found.movements if self.next_sequence else found.movements[-1:]
+            self.next_sequence = found.next_sequence
+            for each in movements:
+                self._movement_epoch = found.leader_epoch
+                self._roles, self._offsets = roles, _offsets(found.leader_id, each)
+                yield self._state(roles, each.timestamp_ms)
+        elif self._roles is not None and roles.epoch == self._roles.epoch:
+            return  # Within an epoch, the last report of the leader is newer than the metadata.
+        if roles != self._roles:
+            if self._roles is not None and roles.leader != self._roles.leader:
+                self._offsets = replace(self._offsets, ends={})  # Only the new leader knows them.
+            self._roles = roles
+            yield self._state(roles, _now_ms())
+
+    def follow_metadata(self, topic_id: str | None) -> None:
+        """Start again if the refreshed metadata show another topic id or another leader."""
+        is_new_topic = topic_id != self._topic_id
+        if is_new_topic:
+            self._topic_id, self._roles, self._offsets = topic_id, None, _Offsets()
+        if is_new_topic or self._partition.leader != self.leader:
+            self.leader, self.next_sequence = self._partition.leader, 0
+
+    def _state(self, roles: _Roles, time_ms: int) -> Fields:
+        return {"topic_id": self._topic_id, "time": time_ms} | asdict(roles) | asdict(self._offsets)
 
 
 async def _movements_of(
@@ -114,32 +166,24 @@ async def _movements_of(
     return found if found.leader_id == leader else None
 
 
-def _first_state(topic: Topic) -> Fields:
-    """Return the state of a partition before its leader has answered."""
-    return {"topic_id": id_of(topic), "ends": {}, "flushed": 0, "watermark": 0, "waiting": 0}
-
-
-def _state(partition: Partition, found: Movements, movement: Movement) -> Fields:
-    """Return one moment of a partition; `ends` has the end of each replica's log by node id."""
+def _offsets(leader: int, movement: Movement) -> _Offsets:
     followers = {node: end for node, end in movement.followers if end >= 0}
-    return {
-        **_roles(partition, found),
-        "ends": {found.leader_id: movement.written_offset, **followers},
-        "flushed": movement.flushed_offset,
-        "watermark": movement.high_watermark,
-        "waiting": movement.waiting_requests,
-        "is_sampled": movement.is_sampled,
-        "time": movement.timestamp_ms,
-    }
+    return _Offsets(
+        ends={leader: movement.written_offset, **followers},
+        flushed=movement.flushed_offset,
+        watermark=movement.high_watermark,
+        waiting=movement.waiting_requests,
+        is_sampled=movement.is_sampled,
+    )
 
 
-def _roles(partition: Partition, found: Movements | None) -> Fields:
+def _roles(partition: Partition, found: Movements | None) -> _Roles:
     """Return the leader and the replicas, as the leader reports them or else the metadata."""
     if found is None:
         leader, epoch, isr = partition.leader, partition.leader_epoch, partition.in_sync_replicas
     else:
         leader, epoch, isr = found.leader_id, found.leader_epoch, found.in_sync_replicas
-    return {"leader": leader, "epoch": epoch, "replicas": partition.replicas, "isr": isr}
+    return _Roles(leader, epoch, partition.replicas, isr)
 
 
 def _event_row(event: NodeEvent) -> Fields:
