@@ -151,7 +151,7 @@ class TooManyDeliveries(Exception):
 class NotStarted(Exception):
     """A record's call was refused at the last moment, for example because of a pause or a stop.
 
-    `Work.began_s` is then 0, which tells the dispatcher that the handler was not called.
+    `Work.was_called` is then false, so the dispatcher does not count an attempt.
     """
 
 

@@ -13,9 +13,12 @@ from collections import deque
 from collections.abc import Callable, Iterable, Set
 from heapq import heapify, heappop, heappush
 from itertools import count
-from typing import Generic, TypeVar
+from typing import Final, Generic, TypeVar
 
 from ..record import ConsumerRecord
+
+NOT_CALLED: Final = 0.0
+"""The value of `Work.began_s` while an attempt waits for its call, or after that was refused."""
 
 
 class Work:
@@ -40,8 +43,8 @@ class Work:
         """Wrap a fetched record with its processing state; the worker took it at `now_s`."""
         self.record = record
         self.admitted_s = now_s
-        self.began_s = 0.0
-        """The start of the current attempt, set by the runner; 0 before that."""
+        self.began_s = NOT_CALLED
+        """The start of the current attempt, by `monotonic_s`, or NOT_CALLED; set by the runner."""
         self.failures = 0
         self.pauses = 0
         """How often the handler has raised Pause."""
@@ -59,6 +62,16 @@ class Work:
         """The id of this record's job; empty for a plain record."""
         self.task = ""
         """The name of the task that this record's job calls; empty for a plain record."""
+
+    @property
+    def was_called(self) -> bool:
+        """Whether the handler was called for the latest attempt."""
+        return self.began_s != NOT_CALLED
+
+    def running_s(self, now_s: float) -> float:
+        """Return the time since the handler was called; 0 if it was not."""
+        began_s = self.began_s  # Read it once, because the runner's thread may reset it.
+        return 0.0 if began_s == NOT_CALLED else now_s - began_s
 
     def as_fetched(self) -> ConsumerRecord:
         """Return the record as the consumer has returned it."""
@@ -125,7 +138,7 @@ class InFlight(ABC, Generic[W]):
             return None
         work = self._ready.popleft()
         work.is_running, work.is_overdue = True, False
-        work.began_s = 0.0
+        work.began_s = NOT_CALLED
         self.running.add(work)
         return work
 

@@ -45,7 +45,7 @@ from .calls import (
     worker_context,
 )
 from .handler import ATTEMPT, CannotStartHandler, Handler, NotStarted, is_generator, may_be_async
-from .in_flight import Work
+from .in_flight import NOT_CALLED, Work
 from .real_time import monotonic_s
 from .starts import Starts
 
@@ -502,7 +502,7 @@ class ThreadRunner:
                     try:
                         work.result = call(work.record, work.failures + 1, work.timeout_s, ask)
                     except NotStarted as refusal:
-                        work.began_s, error = 0.0, refusal
+                        work.began_s, error = NOT_CALLED, refusal
                     except BaseException as failure:  # noqa: BLE001 - SystemExit too
                         end_if_forked(process_id, failure)
                         error = failure

@@ -13,7 +13,7 @@ import asyncio
 import threading
 from collections.abc import Callable
 
-from .in_flight import Work
+from .in_flight import NOT_CALLED, Work
 from .real_time import monotonic_s
 
 Rule = Callable[[Work, float], bool]
@@ -43,7 +43,7 @@ class Starts:
         ready_s = work.began_s = monotonic_s()
         news = self._for_threads  # Taken before the question, so that no `wake` is missed.
         while not self.may_call(work, ready_s):
-            work.began_s = 0.0
+            work.began_s = NOT_CALLED
             news.wait()
             news, work.began_s = self._for_threads, monotonic_s()
 
@@ -51,7 +51,7 @@ class Starts:
         """Wait until the record's call may start; raises NotStarted if it is refused."""
         ready_s = work.began_s = monotonic_s()
         while not self.may_call(work, ready_s):
-            work.began_s = 0.0
+            work.began_s = NOT_CALLED
             await self._for_tasks.wait()
             now_s = work.began_s = monotonic_s()
             # All tasks are woken at once, but each runs only when those before it have stopped

@@ -120,7 +120,7 @@ class JobsInFlight(SharesInFlight):
         if suspected_s >= PATIENCE_S:
             is_last_call = suspect.deliveries + 1 >= self.last_delivery
             return are_new or not is_last_call
-        return are_new and all(now_s - (each.began_s or now_s) < LONG_S for each in running)
+        return are_new and all(each.running_s(now_s) < LONG_S for each in running)
 
     def has_waited_enough(self, suspect: ShareWork, now_s: float) -> bool:
         """Return whether a job that should run alone has waited DRAIN_S, and may start anyway."""
@@ -134,7 +134,7 @@ class JobsInFlight(SharesInFlight):
         return self._take_out(
             work
             for work in self._ready
-            if not work.began_s and (work.admitted_s <= now_s - HOLD_S or work in self._suspects)
+            if not work.was_called and (work.admitted_s <= now_s - HOLD_S or work in self._suspects)
         )
 
     def take_waiting(self, but: ShareWork | None = None) -> list[ShareWork]:
@@ -173,7 +173,7 @@ class JobsInFlight(SharesInFlight):
 
     def survived(self, work: ShareWork) -> None:
         """Stop suspecting a job of crashing workers, if its call or its dead letter has ended."""
-        if work.began_s or work.problem:
+        if work.was_called or work.problem:
             self._suspects.discard(work)
 
     @property

@@ -97,7 +97,7 @@ class SharesInFlight(InFlight[ShareWork]):
             return 0
         if not is_outage:
             return max(min(room, self.slots - len(self.running) - len(self._ready)), 0)
-        are_all_tried = all(work.began_s for work in chain(self.running, self._ready))
+        are_all_tried = all(work.was_called for work in chain(self.running, self._ready))
         has_room = (
             len(self.running) < self.slots and len(self._ready) < self.slots + MAX_PROBE_RECORDS
         )

@@ -45,7 +45,7 @@ async def test_a_record_waits_for_the_answer_about_the_moment_it_was_ready(
     runner = make_runner(concurrency, note_later, None, lambda *end: errors.append(end[2]), waits)
     try:
         runner.run(work)
-        await until(lambda: asked_s and not work.began_s)
+        await until(lambda: asked_s and not work.was_called)
         assert not notes.exists()
         ready_s, has_answer = asked_s[-1], True
         waits.wake()
