@@ -1556,7 +1556,7 @@ MUTATIONS = (
     _mutation(
         "calls: postponed jobs fill the window",
         "tasks/worker/job_policy.py",
-        "return await self.windows.route(record, job, now_ms)",
+        "return await self._windows.route(record, job, now_ms)",
         "pass",
         f"{CALLS}::test_postponed_jobs_leave_room_in_the_window[1-0.25]",
     ),

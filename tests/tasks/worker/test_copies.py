@@ -17,7 +17,7 @@ from ...support.deliveries import delivered
 def retries():
     settings = mock.Mock(clock=mock.Mock(ahead_s=0))
     settings.supervisor.run = lambda _, attempt: attempt
-    made = DelayedRetries(mock.Mock(), mock.Mock(), settings)
+    made = DelayedRetries(mock.Mock(), mock.Mock(), settings, None)
     made._write = mock.AsyncMock()
     return made
 
@@ -41,7 +41,7 @@ async def test_a_job_that_is_given_back_uses_neither_delivery_nor_attempt(
     ("delay_s", "free", "expected"), [(0, 3, (3, 0)), (0, None, (0, WAIT_S)), (9, 3, (0, 9))]
 )
 async def test_a_copy_that_is_due_needs_a_partition_with_room(retries, delay_s, free, expected):
-    retries.windows = mock.Mock(partition_for=mock.AsyncMock(return_value=free))
+    retries._windows = mock.Mock(partition_for=mock.AsyncMock(return_value=free))
     await retries.postpone(delivered(0), delay_s)
     record, delay_s, _ = retries._write.call_args.args
     assert (record.partition, delay_s) == expected
