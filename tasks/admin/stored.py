@@ -106,7 +106,7 @@ class StoredQueue(QueueAdmin):
     async def load(self) -> None:
         """Read the queue's state from the cluster; raises KafkaError.
 
-        That is its topics, the offsets of the jobs still to run, its pause and cancellations, and
+        That is its topics, the offsets of the jobs still to run, its instructions, and
         its logs.
         """
         await self.look()

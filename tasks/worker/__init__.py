@@ -8,7 +8,7 @@ quarantine       lets a job that may crash its worker run alone in the process
 windows          keeps retries from filling the window behind a long job
 tries            how often a job is tried
 delayed_retries  retries that wait in the cluster, as delayed jobs
-channel_watch    follows the pauses, cancellations and retries of operators
+channel_watch    follows the instructions of operators
 channel_rewrite  deletes those that no longer apply
 scheduler        sends the ticks of schedules
 hook_sender      sends the jobs that call hooks

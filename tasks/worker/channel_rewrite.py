@@ -34,10 +34,10 @@ REST_S: Final = 3600.0
 
 
 class ChannelRewrite:
-    """Compacts the partition with a queue's pauses and cancellations when it is old or large."""
+    """Compacts the partition with a queue's instructions when it is old or large."""
 
     def __init__(self, topic: str, cluster: QueueCluster, random: Random) -> None:
-        """Prepare to compact the pauses and cancellations of the queue with this job topic."""
+        """Prepare to compact the instructions of the queue with this job topic."""
         self._topic = topic
         self._cluster = cluster
         self._random = random
@@ -45,7 +45,7 @@ class ChannelRewrite:
         self._last_run_s = -math.inf
 
     def is_due(self, channel: QueueChannel) -> bool:
-        """Return whether a queue's log of pauses and cancellations is due for compaction."""
+        """Return whether a queue's log of instructions is due for compaction."""
         count, now_s = len(channel.offsets), monotonic_s()
         is_old = count > 0 and channel.oldest_ms < self._cluster.now_ms() - MAX_AGE_MS
         if not (is_old or count > 2 * len(channel.instructions.cancelled) + MAX_SPARE_RECORDS):
@@ -55,7 +55,7 @@ class ChannelRewrite:
         return self._due_s is not None and now_s >= max(self._due_s, self._last_run_s + REST_S)
 
     async def run(self, network: Network) -> None:
-        """Compact the log of a queue's pauses, cancellations and retry orders.
+        """Compact the log of a queue's instructions.
 
         Appends a copy of those still in force, and then deletes the older records. Raises
         KafkaError.
