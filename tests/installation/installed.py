@@ -1,6 +1,6 @@
 """Install packages of minikafka as users do, and try each outside the checkout (`make dist`).
 
-    python3 -P tests/installation/installed.py dist/*.whl dist/*.tar.gz git+file://localhost/path/of/a/clone
+    python3 -P tests/installation/installed.py dist/* git+file://localhost/path/of/a/clone
 
 The other tests import the checkout, so they cannot notice a file that a package lacks.
 """

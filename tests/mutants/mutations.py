@@ -1799,7 +1799,8 @@ MUTATIONS = (
         "tasks/worker/scheduler.py",
         "await self._disconnect()  # The next",
         "self._since_ms = now_ms; await self._disconnect()  # The next",
-        "tests/tasks/worker/test_scheduler.py::test_the_first_tick_of_a_schedule_outlasts_a_failed_send",
+        "tests/tasks/worker/test_scheduler.py"
+        "::test_the_first_tick_of_a_schedule_outlasts_a_failed_send",
     ),
     _mutation(
         "schedules: the states of other workers are dropped",
@@ -1942,7 +1943,8 @@ MUTATIONS = (
         "tasks/worker/scheduler.py",
         "stored = await self._read(barrier.offset)",
         "stored = {}",
-        "tests/tasks/worker/test_scheduler.py::test_a_sender_that_freezes_at_its_commit_doubles_no_tick",
+        "tests/tasks/worker/test_scheduler.py"
+        "::test_a_sender_that_freezes_at_its_commit_doubles_no_tick",
     ),
     _mutation(
         "schedules: old and new workers both send a tick",
