@@ -26,7 +26,7 @@ from click.core import ParameterSource
 from ..client.admin import AdminClient
 from ..client.administration.permissions import is_denial
 from ..client.administration.remedy import Remedy, how_to_allow
-from ..client.blocking.background_loop import AsyncioClient, new_loop
+from ..client.blocking.background_loop import AsyncioClient
 from ..client.errors import (
     AuthenticationFailed,
     CannotConnect,
@@ -39,6 +39,7 @@ from ..client.options.config import parse_servers
 from ..client.options.config_file import BOOTSTRAP_VARIABLE, DEFAULT_SERVERS, group_protocol_in
 from ..client.producer import Acks
 from ..hosting.system.signals import END_SIGNALS, on_signal, wake_for_signals
+from ..hosting.system.sockets import new_loop
 from ..protocol.errors import ErrorCode
 from ..testing.forked_process import BrokerFailed
 from ..transport.connector import PLAINTEXT, Connector

@@ -18,6 +18,7 @@ from typing import Final
 
 import click
 
+from ..hosting.system.terminal import is_broken_pipe, prepare_streams
 from .failure import DONE, INTERRUPTED, Failure
 
 SECTIONS: Final = {
@@ -140,10 +141,10 @@ class LazyGroup(click.Group):
         try:
             status = super().invoke(ctx)
             sys.stdout.flush()
-        except BrokenPipeError:
-            _discard_stdout()
-            return DONE
         except OSError as error:
+            if is_broken_pipe(error):
+                _discard_stdout()
+                return DONE
             if error.errno not in DISK_ERRORS or error.filename is not None:
                 raise
             _discard_stdout()
@@ -181,6 +182,7 @@ def main(arguments: Sequence[str] | None = None, run_node: object = None) -> Non
         from ..tasks.service.first_process import fork_and_serve_as_init
 
         fork_and_serve_as_init()
+    prepare_streams()
     sys.exit(run(arguments, run_node))
 
 
@@ -190,7 +192,10 @@ def run(arguments: Sequence[str] | None = None, run_node: object = None) -> int:
     Tests pass `run_node`, which replaces `broker/node/node_process.py::run` in `minikafka serve`.
     """
     try:
-        return cli.main(arguments, prog_name="minikafka", standalone_mode=False, obj=run_node)
+        # On Windows, click would replace an argument such as "*" by the names of files.
+        return cli.main(
+            arguments, "minikafka", standalone_mode=False, windows_expand_args=False, obj=run_node
+        )
     except click.exceptions.NoArgsIsHelpError as error:
         click.echo(error.format_message(), err=True)
         return error.exit_code

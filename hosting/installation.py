@@ -4,10 +4,11 @@ A plain `pip install` reaches only an activated environment, and so never that o
 No command installs `minikafka[extra]`: minikafka is not on PyPI, where anyone could take its name.
 """
 
-import shlex
 import sys
 from importlib.util import find_spec
 from pathlib import Path
+
+from .system.terminal import shell_join
 
 
 def is_installed(module: str) -> bool:
@@ -30,7 +31,7 @@ def how_to_install(*packages: str) -> str:
         command = ["uv", "pip", "install", "--python", sys.executable]
     else:
         command = ["pip", "--python", sys.executable, "install"]
-    return f"install it with `{shlex.join([*command, *packages])}`"
+    return f"install it with `{shell_join([*command, *packages])}`"
 
 
 def _is_made_by_uv(prefix: Path) -> bool:

@@ -22,9 +22,9 @@ from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, Final, Self
 
 from ..transport.addresses import EVERY_INTERFACE, format_address, host_and_port
-from ..transport.shared_port import refuse_shared_port
 from .interpreter import PYTHON_VARIABLES
 from .system.processes import ChildProcess, on_end_of_input, open_shared_socket
+from .system.sockets import refuse_shared_port
 
 STOP_TIMEOUT_S: Final = 5.0
 

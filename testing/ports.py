@@ -10,12 +10,11 @@ import contextlib
 import errno
 import os
 import socket
-import sys
 import weakref
 from collections.abc import Sequence
 from typing import Final
 
-from ..transport.shared_port import refuse_shared_port
+from ..hosting.system.sockets import CAN_RESERVE_PORTS, refuse_shared_port, reuse_address
 
 HOST: Final = "127.0.0.1"
 
@@ -28,17 +27,17 @@ class ReservedPorts:
         with contextlib.ExitStack() as stack:
             sockets = [stack.enter_context(socket.socket()) for _ in range(count)]
             for each in sockets:
-                each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                reuse_address(each)
                 each.bind((HOST, 0))
             self.numbers: Sequence[int] = [each.getsockname()[1] for each in sockets]
-            if sys.platform == "linux":
+            if CAN_RESERVE_PORTS:
                 weakref.finalize(self, _close, [each.detach() for each in sockets])
 
 
 def why_unavailable(port: int) -> str:
     """Return why no server can listen on this port, with a remedy; "" if one can."""
     with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reuse_address(probe)
         try:
             refuse_shared_port(port)
             probe.bind((HOST, port))

@@ -13,8 +13,6 @@ timeouts             a time limit that can be extended while it runs
 connection           the client's side: sends requests, and matches the responses to them
 control_connection   the same for the control port
 send_buffer          sends bytes and parts of files, in order
-closed_peers         detects closed connections from which nothing is read
-shared_port          detects that another program uses a port on all interfaces
 addresses            addresses as text, and whether they are local
 descriptors          divides the limit of file descriptors between sockets and files
 http_server          a small HTTP server, for metrics and the test kit

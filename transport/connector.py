@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from ..hosting.system.sockets import in_connection_order
 from ..protocol.errors import KafkaError
 from ..protocol.lazy_dataclass import dataclass
 from .connection import SOFTWARE_NAME, Connection
@@ -238,12 +239,12 @@ def _was_accepted(error: BaseException) -> bool:
 
 
 async def _addresses_of(loop: asyncio.AbstractEventLoop, host: str, port: int) -> list[str]:
-    """Return the IP addresses of a host, in the resolver's order."""
+    """Return the IP addresses of a host, in the order in which to try them."""
     try:
         ip_address(host)
     except ValueError:
         found = await loop.getaddrinfo(host, port)
-        return list(dict.fromkeys(_ip_of(each[4]) for each in found))
+        return in_connection_order(dict.fromkeys(_ip_of(each[4]) for each in found))
     return [host]
 
 

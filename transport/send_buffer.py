@@ -4,7 +4,7 @@
 for bytes and `sendfile` for ranges of files, so that fetched records need no memory while they
 wait. The write buffer of the transport remains empty. If the socket is full, the event loop
 watches a duplicate of its file descriptor, because the transport uses the original.
-`TransportSendBuffer` is for transports without a real socket, such as TLS and simulations; it reads
+`TransportSendBuffer` is for TLS, simulations and Windows, which allow no direct writes. It reads
 the files and calls `transport.write`, one piece at a time.
 
 Neither has a limit: a connection must stop reading requests while `size_bytes` is too large.
@@ -17,6 +17,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol, TypeVar
 
+from ..hosting.system.sockets import send_file, send_vector
 from ..protocol.primitives import Buffer
 
 log = logging.getLogger("minikafka.outbox")
@@ -272,10 +273,10 @@ class SocketSendBuffer:
     def _write_some(self) -> int:
         head = self._queue[0]
         if isinstance(head, BYTES_LIKE):
-            return os.writev(self._descriptor, self._vector())
+            return send_vector(self._descriptor, self._vector())
         start, size = self._head_sent_bytes, len(head) - self._head_sent_bytes
         try:
-            sent = os.sendfile(self._descriptor, head.file.fileno(), head.position + start, size)
+            sent = send_file(self._descriptor, head.file.fileno(), head.position + start, size)
             if sent == 0 < size:
                 raise OSError("the file is shorter than the range to send")
         except (BlockingIOError, ConnectionError):

@@ -21,6 +21,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from struct import error as struct_error
 from typing import TYPE_CHECKING, Any, cast
 
+from ...hosting.system.sockets import SOCKETS_ARE_FILES
 from ...protocol.api import ApiKey, api_name
 from ...protocol.header import REQUEST_START, RequestStart, decode_client_id, decode_request_start
 from ...protocol.primitives import ProtocolError
@@ -211,7 +212,8 @@ class Connection(asyncio.BufferedProtocol):
         socket = transport.get_extra_info("socket")
         if socket is not None:
             self.descriptor = socket.fileno()
-        if socket is not None and transport.get_extra_info("ssl_object") is None:
+        has_tls = transport.get_extra_info("ssl_object") is not None
+        if socket is not None and SOCKETS_ARE_FILES and not has_tls:
             self._send_buffer = SocketSendBuffer(
                 self._loop, self._transport, self.flow.check, self._refused_from
             )

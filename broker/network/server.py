@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
-from ...transport.closed_peers import closed_peers
+from ...hosting.system.sockets import closed_peers
 from ...transport.descriptors import first_refused_descriptor
 from ...transport.framing import FrameBuffers
 from ..config.addresses import (

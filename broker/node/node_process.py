@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
 from ...hosting.system.signals import STOP_SIGNALS, on_signal
-from ...transport.descriptors import raise_descriptor_limit
+from ...hosting.system.sockets import new_node_loop, raise_descriptor_limit
 from ..config.broker import BrokerConfig
 from ..log.files import StorageError, StorageFailed
 from ..runtime.process import shorten_collections
@@ -36,11 +36,9 @@ def run(
     """
     raise_descriptor_limit()
     shorten_collections()
-    try:
-        import uvloop
-    except ImportError:
-        return asyncio.run(run_until_stopped(create(config), on_ready))
-    return uvloop.run(run_until_stopped(create(config), on_ready))
+    node = create(config)
+    with asyncio.Runner(loop_factory=new_node_loop) as runner:
+        return runner.run(run_until_stopped(node, on_ready))
 
 
 async def run_until_stopped(node: Node, on_ready: OnReady | None = None) -> int:

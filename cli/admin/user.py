@@ -12,6 +12,7 @@ from typing import BinaryIO, Final
 import click
 
 from ...client.admin import AdminClient
+from ...hosting.system.terminal import is_terminal
 from ...protocol.acls import Acl, AclFilter
 from ...protocol.errors import KafkaError
 from ...protocol.scram import HASHES, MAX_ITERATIONS, MIN_ITERATIONS
@@ -188,7 +189,7 @@ def check_name(name: str) -> None:
 
 
 def _ask_password(file: BinaryIO | None) -> str:
-    if file is None and sys.stdin.isatty():
+    if file is None and is_terminal(sys.stdin):
         return click.prompt("Password", hide_input=True, confirmation_prompt=True, err=True)
     source = "stdin" if file is None else file.name
     try:

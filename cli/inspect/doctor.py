@@ -10,8 +10,6 @@ Each check prints one line: ok, warn or bad, and a remedy.
 import asyncio
 import os
 import platform
-import resource
-import shlex
 import shutil
 from collections.abc import Iterator
 from contextlib import suppress
@@ -31,6 +29,13 @@ from ...client.cluster import Cluster
 from ...client.errors import AuthenticationFailed, KafkaError, WrongSecurityProtocol
 from ...client.options.config import parse_servers
 from ...hosting.installation import how_to_install
+from ...hosting.system.sockets import (
+    SOCKETS_ARE_FILES,
+    SUPPORTS_UVLOOP,
+    descriptor_limits,
+    raise_descriptor_limit,
+)
+from ...hosting.system.terminal import shell_quote
 from ...protocol.api import api_name, request_class
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.api.produce import ProduceRequest
@@ -40,7 +45,6 @@ from ...protocol.errors import ErrorCode
 from ...protocol.schema import schema_of
 from ...transport.connection import Connection
 from ...transport.connector import Connector
-from ...transport.descriptors import raise_descriptor_limit
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
@@ -153,6 +157,8 @@ def _versions() -> Finding:
 
 
 def _event_loop() -> Finding:
+    if not SUPPORTS_UVLOOP:
+        return ok("event loop", "asyncio")
     try:
         return ok("event loop", f"uvloop {version('uvloop')}")
     except PackageNotFoundError:
@@ -186,12 +192,12 @@ def _is_lossless(codec: CompressionType) -> bool:
 
 def _open_files() -> Finding:
     raise_descriptor_limit()  # A node does the same at its start.
-    limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    limit, hard_limit = descriptor_limits()
     connections = BrokerConfig().max_connections
-    if limit == resource.RLIM_INFINITY or limit >= connections + RESERVED_FILES:
-        return ok("open files", "unlimited" if limit == resource.RLIM_INFINITY else f"{limit}")
+    if limit is None or not SOCKETS_ARE_FILES or limit >= connections + RESERVED_FILES:
+        return ok("open files", "unlimited" if limit is None else f"{limit}")
     needed = connections + RESERVED_FILES
-    more = "" if hard_limit == resource.RLIM_INFINITY else f" (maximum {hard_limit})"
+    more = "" if hard_limit is None else f" (maximum {hard_limit})"
     sentence = (
         f"limit {limit}, but {connections} connections need {needed}: ulimit -n {needed}{more}"
     )
@@ -239,7 +245,7 @@ def _files_of_root(data_dir: str) -> Iterator[Finding]:
         yield warn(
             "owner",
             f"files that belong to root, not to the node's user: {len(paths)}, such as {paths[0]}; "
-            f"run `chown -R {owner[0]}:{owner[1]} {shlex.quote(data_dir)}`",
+            f"run `chown -R {owner[0]}:{owner[1]} {shell_quote(data_dir)}`",
         )
 
 

@@ -14,8 +14,6 @@ Only the ready line, the URLs of --ui and --registry, and the settings of --secu
 import asyncio
 import os
 import re
-import select
-import shlex
 import signal
 import socket
 from collections.abc import Callable
@@ -34,13 +32,14 @@ from ...broker.raft.messages import UnknownRecord
 from ...broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
 from ...broker.raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
 from ...hosting.system.signals import STOP_SIGNALS, on_signal
+from ...hosting.system.sockets import raise_descriptor_limit
+from ...hosting.system.terminal import has_keyboard, shell_join, take_enter
 from ...protocol.primitives import ProtocolError
 from ...testing import cluster_server
 from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
 from ...testing.cluster import Cluster, Ports, voter_count
 from ...testing.notices import as_messages
 from ...testing.ports import why_unavailable
-from ...transport.descriptors import raise_descriptor_limit
 from ...ui.process import UiProcess
 from ..failure import DONE, FAILED, Failure
 from ..terminal.table import counted
@@ -55,7 +54,6 @@ POLL_S: Final = 0.1
 INFO_LINE: Final = re.compile(r'\S+ \S+ INFO |\{"time": "[^"]*", "level": "info"')
 """The start of a log line of level INFO, as text or JSON."""
 CONNECT_TIMEOUT_S: Final = 1.0
-STDIN: Final = 0
 FIRST_TEMPORARY_PORT: Final = 32_768
 """Linux uses ports from here on for outgoing connections; macOS starts higher."""
 NODES_DIR: Final = Path("minikafka-data")
@@ -306,14 +304,11 @@ class EnterKey:
     @property
     def is_available(self) -> bool:
         """Whether this process gets the input of a terminal; one in the background does not."""
-        try:
-            return os.tcgetpgrp(STDIN) == os.getpgrp()
-        except OSError:
-            return False
+        return has_keyboard()
 
     def count(self) -> int:
         """Return the number of times so far; several since the last call count as one."""
-        if self.is_available and select.select([STDIN], [], [], 0)[0] and os.read(STDIN, 1024):
+        if self.is_available and take_enter():
             self._presses += 1
         return self._presses
 
@@ -452,7 +447,7 @@ async def _wait_for_enter(
     """
     count = enter.count()  # Before the hint, since the user may react at once.
     if has_page or _is_any_running(cluster):
-        command = f"to restart it: minikafka {shlex.join(node.command)}"
+        command = f"to restart it: minikafka {shell_join(node.command)}"
         _show_line(node.node_id, "press Enter to restart it" if enter.is_available else command)
     while has_page or _is_any_running(cluster):
         await asyncio.sleep(POLL_S)

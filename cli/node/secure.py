@@ -12,11 +12,8 @@ first user. It checks its certificate whenever the date changes, also after a ju
 """
 
 import asyncio
-import fcntl
 import logging
-import shlex
 import socket
-import sys
 from collections.abc import Iterator, Mapping
 from contextlib import closing, suppress
 from dataclasses import replace
@@ -43,12 +40,13 @@ from ...broker.security.directory import SecurityDirectory
 from ...broker.security.exposure import check_membership
 from ...broker.security.listeners import MECHANISMS
 from ...broker.security.users import is_accepted, read_name_and_password
+from ...hosting.system.sockets import interface_addresses
+from ...hosting.system.terminal import shell_quote
 from ...transport.addresses import EVERY_INTERFACE, format_address
 from ..failure import Failure
 
 PROTOCOL: Final = "SASL_SSL"
 UPKEEP_INTERVAL_S: Final = 1.0
-_SIOCGIFADDR: Final = 0xC0206921 if sys.platform == "darwin" else 0x8915
 
 log = logging.getLogger("minikafka.security")
 
@@ -158,8 +156,8 @@ class SecuredNode:
 
 def describe(settings: Mapping[str, str], files: SecurityDirectory) -> list[str]:
     """Return the lines with the settings of the usual clients; they never have the password."""
-    properties = shlex.quote(str(files.client_properties))
-    java = shlex.quote(str(files.java_properties))
+    properties = shell_quote(str(files.client_properties))
+    java = shell_quote(str(files.java_properties))
     shown = {**settings, "sasl.password": "PASSWORD"}
     arguments = ", ".join(f"{name}={value!r}" for name, value in keywords(shown).items())
     authority = settings.get("ssl.ca.location")
@@ -231,8 +229,4 @@ def _bound_hosts(config: BrokerConfig) -> Iterator[str]:
     if hosts.isdisjoint(EVERY_INTERFACE):
         return
     yield socket.gethostname()
-    with socket.socket() as probe:
-        for _, interface in socket.if_nameindex():
-            with suppress(OSError):  # It has no IPv4 address.
-                found = fcntl.ioctl(probe, _SIOCGIFADDR, interface.encode().ljust(64, b"\0"))
-                yield socket.inet_ntoa(found[20:24])
+    yield from interface_addresses()

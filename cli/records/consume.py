@@ -11,7 +11,6 @@ was assigned (--exit-at-end), after Ctrl-C, or when the reader of the pipe exits
 import asyncio
 import math
 import os
-import select
 import sys
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -30,6 +29,7 @@ from ...client.administration.start_position import (
 from ...client.consume.session import GroupProtocol, RebalanceListener
 from ...client.consumer import GROUP_PROTOCOLS, ISOLATION, Consumer, IsolationLevel
 from ...client.record import ConsumerRecord
+from ...hosting.system.terminal import is_stdout_closed
 from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...protocol.topic_partition import TopicPartition
 from .. import command
@@ -353,15 +353,8 @@ async def _write(task: Task, records: Sequence[ConsumerRecord]) -> None:
 def _write_now(data: bytes) -> None:
     sys.stdout.buffer.write(data)
     sys.stdout.buffer.flush()
-    if _is_pipe_closed():
+    if is_stdout_closed():
         raise BrokenPipeError
-
-
-def _is_pipe_closed() -> bool:
-    """Return whether the reader of stdout has exited, as `head` does."""
-    poll = select.poll()
-    poll.register(sys.stdout, 0)
-    return any(events & select.POLLERR for _, events in poll.poll(0))
 
 
 async def _seek(consumer: Consumer, start: StartPosition) -> None:

@@ -7,15 +7,12 @@ from classic Mac OS; elsewhere it is data. Pipes and terminals are read without 
 loop, so that the producer can send while the command waits for input.
 """
 
-import asyncio
 import codecs
-import os
 import re
-import stat
-import termios
 from collections.abc import AsyncIterator
 from typing import Final
 
+from ...hosting.system.terminal import cuts_long_lines, discard_input, read_chunks
 from ...transport.text_encoding import (
     UTF_8,
     UTF_8_WITH_MARK,
@@ -77,15 +74,9 @@ async def _with_newlines(chunks: AsyncIterator[bytes], max_bytes: int) -> AsyncI
 
 async def _chunks(descriptor: int) -> AsyncIterator[bytes]:
     """Read the file descriptor until its end."""
-    may_block = _may_block(descriptor)
-    while True:
-        if may_block:
-            await _wait_until_readable(descriptor)
-        chunk = os.read(descriptor, READ_BYTES)
-        if not chunk:
-            return
-        if _edits_lines(descriptor) and len(chunk.removesuffix(b"\n")) >= TERMINAL_LINE_BYTES:
-            termios.tcflush(descriptor, termios.TCIFLUSH)  # The shell would run the other lines.
+    async for chunk in read_chunks(descriptor, READ_BYTES):
+        if cuts_long_lines(descriptor) and len(chunk.removesuffix(b"\n")) >= TERMINAL_LINE_BYTES:
+            discard_input(descriptor)  # The shell would run the other lines.
             raise Failure(
                 f"the terminal cuts a line after {TERMINAL_LINE_BYTES} bytes, so this line and the "
                 "following ones were not written: use --file or a pipe"
@@ -127,28 +118,3 @@ async def _in_utf_8(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
             "the input looks like UTF-16 without a byte order mark: convert it to UTF-8 "
             f"(iconv -f {encoding} -t utf-8), or write its bytes as they are with --raw"
         )
-
-
-def _edits_lines(descriptor: int) -> bool:
-    """Return whether this is a terminal in its usual mode, in which a read returns one line."""
-    return os.isatty(descriptor) and bool(termios.tcgetattr(descriptor)[3] & termios.ICANON)
-
-
-def _may_block(descriptor: int) -> bool:
-    """Return whether a read may block; files never do, and the event loop cannot watch them."""
-    mode = os.fstat(descriptor).st_mode
-    return stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode) or os.isatty(descriptor)
-
-
-async def _wait_until_readable(descriptor: int) -> None:
-    """Wait until a read returns data or the end."""
-    loop = asyncio.get_running_loop()
-    readable = asyncio.Event()
-    is_blocking = os.get_blocking(descriptor)
-    loop.add_reader(descriptor, readable.set)
-    try:
-        await readable.wait()
-    finally:
-        loop.remove_reader(descriptor)
-        # uvloop has changed this for all programs that share the terminal or pipe.
-        os.set_blocking(descriptor, is_blocking)

@@ -10,7 +10,6 @@ and the producer's buffer. Counts go to stderr; the exit status is 1 if a record
 """
 
 import os
-import shlex
 import sys
 from collections import Counter
 from collections.abc import Generator, Sequence
@@ -23,6 +22,7 @@ import click
 from ...client.produce.in_flight import InFlight
 from ...client.producer import MAX_REQUEST_BYTES, Acks, CompressionName, Producer
 from ...client.record import ProducerRecord
+from ...hosting.system.terminal import shell_quote
 from ...protocol.errors import ErrorCode, error_class
 from .. import command
 from ..command import Bootstrap, acks_option, compression_option
@@ -323,8 +323,8 @@ def _remedy_for_input(topic: str, file: str | None, extra: Sequence[str]) -> str
     """Return the message for extra arguments, which are file names or records."""
     text = " ".join(extra if file is None else [file, *extra])
     if file is not None or os.path.exists(text):
-        return f"to read a file, use --file {shlex.quote(text)}"
-    return f"to write a record, use echo {shlex.quote(text)} | minikafka produce {topic}"
+        return f"to read a file, use --file {shell_quote(text)}"
+    return f"to write a record, use echo {shell_quote(text)} | minikafka produce {topic}"
 
 
 def _header(text: str) -> tuple[str, bytes]:

@@ -66,7 +66,7 @@ class BackgroundLoop:
         """Nothing runs before `start`."""
         self.is_green = are_threads_green()
         """Whether the loop is a greenlet, which runs only while its callers wait."""
-        self.loop = GreenLoop() if self.is_green else new_loop()
+        self.loop = GreenLoop() if self.is_green else _new_loop()
         self.callbacks = CallbackThread()
         self.logs = CallbackThread()
         self.kept_futures: set[object] = set()
@@ -311,7 +311,7 @@ class CallbackThread:
         self._done_count += 1
 
 
-def new_loop() -> asyncio.AbstractEventLoop:
+def _new_loop() -> asyncio.AbstractEventLoop:
     """Create a loop of uvloop if it is installed, since calls into it take a third less time."""
     try:
         import uvloop

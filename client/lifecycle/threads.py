@@ -20,6 +20,8 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Any, TypeVar
 
+from ...hosting.system.sockets import SelectorLoop
+
 Result = TypeVar("Result")
 
 
@@ -52,7 +54,7 @@ async def in_thread(function: Callable[[], Result]) -> Result:
     return await asyncio.wrap_future(outcome)
 
 
-class PlainLoop(asyncio.SelectorEventLoop):
+class PlainLoop(SelectorLoop):
     """An event loop that also works after the main thread has ended."""
 
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:

@@ -30,7 +30,10 @@ def test_the_command_suits_the_environment(
     with (parent / Path(file).name).open("a") as marker:
         print(line, file=marker)
     python = str(prefix / "bin/python")
-    code = f"{Path(installation.__file__).read_text()}\nprint(how_to_install('aiohttp'))"
+    code = (
+        f"import sys; sys.path.append({str(Path(installation.__file__).parents[1])!r})\n"
+        "from hosting.installation import how_to_install; print(how_to_install('aiohttp'))"
+    )
     printed = subprocess.check_output([python, "-I", "-c", code], text=True)
     words = [python if word == "PYTHON" else word for word in expected.split()]
     assert shlex.split(printed.split("`")[1]) == [*words, "aiohttp"]

@@ -7,14 +7,15 @@ from unittest.mock import patch
 
 import pytest
 
-from minikafka.transport import descriptors
+from minikafka.hosting.system import sockets
 
 SCRIPT = """
 import resource
+from minikafka.hosting.system import sockets
 from minikafka.transport import descriptors
 resource.setrlimit(resource.RLIMIT_NOFILE, (100, 400))
 assert descriptors.first_refused_descriptor() == 75
-descriptors.raise_descriptor_limit()
+sockets.raise_descriptor_limit()
 assert resource.getrlimit(resource.RLIMIT_NOFILE) == (400, 400)
 assert descriptors.first_refused_descriptor() == 300
 """
@@ -39,5 +40,5 @@ def test_the_soft_limit_is_raised_on_macos():
         patch.object(resource, "getrlimit", return_value=limits),
         patch.object(resource, "setrlimit", setrlimit),
     ):
-        descriptors.raise_descriptor_limit()
+        sockets.raise_descriptor_limit()
     assert soft == 10_240

@@ -11,10 +11,10 @@ from django.core.exceptions import ImproperlyConfigured
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 from django.db import connections
 
-from ....client.blocking.background_loop import new_loop
 from ....client.errors import AuthenticationFailed, CannotConnect, KafkaError, WrongSecurityProtocol
 from ....client.work.service import HANDLERS, STOP_TIMEOUT_S
 from ....hosting.printable import printable
+from ....hosting.system.sockets import new_loop
 from ....tasks.cluster import ClusterOptions
 from ....tasks.service.first_process import fork_and_serve_as_init
 from ....tasks.service.logs import FORMATS, LEVELS

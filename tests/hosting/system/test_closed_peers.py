@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from minikafka.transport.closed_peers import closed_peers
+from minikafka.hosting.system.sockets import closed_peers
 
 
 @pytest.fixture

@@ -1,0 +1,46 @@
+"""The keyboard, standard input and output, and quoting for the shell."""
+
+import sys
+
+if sys.platform == "win32":
+    from .windows.terminal import (
+        cuts_long_lines,
+        discard_input,
+        has_keyboard,
+        is_broken_pipe,
+        is_stdout_closed,
+        is_terminal,
+        prepare_streams,
+        read_chunks,
+        shell_join,
+        shell_quote,
+        take_enter,
+    )
+else:
+    from .posix.terminal import (
+        cuts_long_lines,
+        discard_input,
+        has_keyboard,
+        is_broken_pipe,
+        is_stdout_closed,
+        is_terminal,
+        prepare_streams,
+        read_chunks,
+        shell_join,
+        shell_quote,
+        take_enter,
+    )
+
+__all__ = [
+    "cuts_long_lines",
+    "discard_input",
+    "has_keyboard",
+    "is_broken_pipe",
+    "is_stdout_closed",
+    "is_terminal",
+    "prepare_streams",
+    "read_chunks",
+    "shell_join",
+    "shell_quote",
+    "take_enter",
+]
