@@ -1,12 +1,13 @@
 """Deleting logs and segments in two steps, because deleting a large file takes long.
 
-    orders-0                     ->  orders-0.0-delete                 ->  removed
-    00000000000000000000.log     ->  00000000000000000000.log.deleted  ->  removed
-                                 immediately                           in a thread
+    orders-0                     ->  orders-0.0-delete                   ->  removed
+    00000000000000000000.log     ->  00000000000000000000.log_1.deleted  ->  removed
+                                 immediately                             in a thread
 
 Both endings are Kafka's. If the process ends between the two steps, the next start removes the
 files and directories with these endings. A directory name is shortened if the ending would make it
-longer than file systems allow.
+longer than file systems allow. Files are numbered because compaction deletes the same name again,
+while a response may still hold the earlier file.
 
 Some file systems need free space for a rename. On a full disk, files are therefore removed at once.
 """
@@ -74,11 +75,11 @@ def free_name(files: Files, directory: str, ending: str) -> str:
 
     There may be an earlier log of the same name.
     """
-    parent, name = os.path.split(directory)
+    name = os.path.basename(directory)
     number = 0
     while True:
         numbered = f".{number}{ending}"
-        path = os.path.join(parent, name[: MAX_NAME_BYTES - len(numbered)] + numbered)
+        path = directory.removesuffix(name) + name[: MAX_NAME_BYTES - len(numbered)] + numbered
         if not files.exists(path):
             return path
         number += 1

@@ -91,5 +91,6 @@ def _replace(files: Files, directory: str, segment: Segment, copy: File) -> None
         if suffix != "txnindex":  # It has no positions, so it stays right.
             files.unlink(segment.path(suffix))
     files.flush_now([copy, directory])
+    segment.file.close()
     files.rename(copy.path, segment.path("log"))
     files.fsync_directory(directory)

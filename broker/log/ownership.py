@@ -13,6 +13,8 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from ...hosting.system import files as system
+
 if TYPE_CHECKING:
     from pathlib import Path
 
@@ -21,15 +23,16 @@ def open_file(path: str, flags: int, mode: int = 0o666) -> int:
     """Do the same as `os.open`, and give a file that root creates to the node's user."""
     if flags & os.O_CREAT and (owner := _owner_for(path)):
         with suppress(FileExistsError):
-            return _give(os.open(path, flags | os.O_EXCL, mode), owner)
-    return os.open(path, flags, mode)
+            return _give(system.open_file(path, flags | os.O_EXCL, mode), owner)
+    return system.open_file(path, flags, mode)
 
 
 def make_directory(path: str, mode: int = 0o777) -> None:
     """Do the same as `os.mkdir`, and give a directory that root creates to the node's user."""
-    os.mkdir(path, mode)
+    system.mkdir(path, mode)
     if owner := _owner_for(path):
-        os.close(_give(os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW), owner))
+        flags = os.O_RDONLY | system.ONLY_DIRECTORY | system.NO_LINK
+        os.close(_give(system.open_file(path, flags), owner))
 
 
 def make_directories(path: "Path") -> None:
@@ -56,11 +59,11 @@ def find_owner(directory: str) -> tuple[int, int] | None:
 
 
 def _owner_for(path: str) -> tuple[int, int] | None:
-    return find_owner(os.path.dirname(os.path.abspath(path))) if os.geteuid() == 0 else None
+    return find_owner(os.path.dirname(os.path.abspath(path))) if system.is_root() else None
 
 
 def _give(descriptor: int, owner: tuple[int, int]) -> int:
     # Some containers and network file systems let root write files, but not change their owner.
     with suppress(OSError):
-        os.fchown(descriptor, *owner)
+        system.change_owner(descriptor, *owner)
     return descriptor

@@ -5,13 +5,12 @@ handshake.
 """
 
 import logging
-import stat
 from pathlib import Path
 
+from ...hosting.system.files import allows_other_users
 from ...protocol.node_proof import ClusterSecret
 from ..config.options import ConfigError
 
-_OTHERS = stat.S_IRWXG | stat.S_IRWXO
 log = logging.getLogger("minikafka.node")
 
 
@@ -25,7 +24,7 @@ def read_secret(path: str, *, is_optional: bool = False) -> ClusterSecret:
         raise ConfigError(f"--cluster-secret-file {path}: {error.strerror}") from error
     except ValueError as error:
         raise ConfigError(f"--cluster-secret-file {path}: {error}") from None
-    if mode & _OTHERS:
+    if allows_other_users(mode):
         log.warning("other users can access %s, the cluster secret: run chmod 600 on it", path)
     return secret
 

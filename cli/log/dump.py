@@ -47,6 +47,7 @@ from ...broker.log.checkpoints import (
 from ...broker.log.files import CorruptLog, File, StorageError
 from ...broker.log.manifest import MANIFEST, decode_manifest
 from ...broker.log.recovery import Confirmed
+from ...hosting.system.files import open_to_read
 from ...protocol.topic_names import METADATA_TOPIC
 from ..command import output_option
 from ..failure import Failure
@@ -178,7 +179,7 @@ def _open(path: str) -> File:
     try:
         if not stat.S_ISREG(os.stat(path).st_mode):
             raise Failure(f"{path} is not a regular file")
-        return File(path, os.open(path, os.O_RDONLY | os.O_CLOEXEC))
+        return File(path, open_to_read(path))
     except OSError as error:
         raise Failure(f"cannot read {path}: {error.strerror}") from error
 

@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import NoReturn
 
-from ...broker.log.files import SYSTEM_CALLS
 from ...broker.log.log import FlushMode
+from ...broker.log.system_calls import SYSTEM_CALLS
 from ...broker.replica.partition import Partition
 from ...protocol.primitives import Buffer
 from .fault import Fault, check_integer

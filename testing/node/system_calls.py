@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from ...broker.log.files import SystemCalls
+from ...broker.log.system_calls import SystemCalls
 
 
 class ReplaceableCalls(SystemCalls):

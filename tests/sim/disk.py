@@ -178,6 +178,9 @@ def _nothing() -> None:
 class SimulatedDisk:
     """A disk; `fault` selects calls that fail, and `max_operations` limits the operations."""
 
+    keeps_deleted_names = False
+    send_to_drive = None
+
     def __init__(self, root: DirectoryNode | None = None) -> None:
         self.root = root if root is not None else DirectoryNode()
         self.boot = 0
@@ -209,7 +212,7 @@ class SimulatedDisk:
                 node = directory.content[name] = FileNode()
                 directory.pending.append(SetName(self.operations, name, node))
                 self._done()
-        elif flags & os.O_ACCMODE != os.O_RDONLY:
+        elif flags & (os.O_WRONLY | os.O_RDWR):
             raise _error(errno.EISDIR, path)
         self._next_descriptor += 1
         self._open[self._next_descriptor] = Opened(node)
@@ -294,7 +297,7 @@ class SimulatedDisk:
             node.fsync()
             self._done()
 
-    def flock(self, descriptor: int, operation: int) -> None:
+    def lock(self, descriptor: int) -> None:
         """Lock a file until its descriptor is closed."""
         opened, node = self._open[descriptor], self._file(descriptor)
         if node in self._locked:

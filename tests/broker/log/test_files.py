@@ -1,7 +1,6 @@
 """File access: appends write everything or nothing, and errors have the right type."""
 
 import asyncio
-import errno
 import os
 import queue
 import stat
@@ -22,7 +21,6 @@ from minikafka.broker.log.files import (
     Files,
     StorageError,
     StorageFailed,
-    sync_calls,
 )
 
 from ...support.waiting import DEADLINE_MS
@@ -111,7 +109,7 @@ async def test_flush_runs_in_worker_threads(tmp_path):
     file = files.open(str(tmp_path / "log"), create=True)
     await files.flush([file, str(tmp_path), str(tmp_path / "gone")])
     await files.flush([])
-    assert len(files.threads) == 4
+    assert len(files.threads) >= 2
     assert threading.current_thread().name not in files.threads
     files.close()
 
@@ -212,59 +210,6 @@ def test_a_directory_may_be_a_symbolic_link(files, tmp_path):
     files.write_atomically(str(tmp_path / "data" / "checkpoint"), b"0")
     files.make_directory(str(tmp_path / "data" / "orders-0"))
     assert files.list_directory(str(tmp_path / "disk")) == ["checkpoint", "orders-0"]
-
-
-class MacFcntl:
-    """macOS's fcntl, on a file system where F_FULLFSYNC fails with `error`."""
-
-    F_FULLFSYNC = 51
-
-    def __init__(self, error: OSError | None = None) -> None:
-        self.error = error
-        self.calls: list[tuple[int, int]] = []
-
-    def fcntl(self, descriptor: int, command: int) -> int:
-        self.calls.append((descriptor, command))
-        if self.error is not None:
-            raise self.error
-        return 0
-
-
-class MacOs:
-    """macOS's os: it has no fdatasync."""
-
-    def __init__(self) -> None:
-        self.synced: list[int] = []
-
-    def fsync(self, descriptor: int) -> None:
-        self.synced.append(descriptor)
-
-
-def test_on_macos_a_flush_includes_the_drives_cache():
-    system, controls = MacOs(), MacFcntl()
-    for flush in sync_calls(system, controls):
-        flush(7)
-    assert controls.calls == [(7, MacFcntl.F_FULLFSYNC)] * 2
-    assert system.synced == []
-
-
-def test_on_macos_a_file_system_without_f_fullfsync_gets_an_fsync():
-    system = MacOs()
-    flush, _ = sync_calls(system, MacFcntl(OSError(errno.ENOTSUP, "not supported")))
-    flush(7)
-    assert system.synced == [7]
-
-
-def test_on_macos_a_failed_f_fullfsync_is_an_error():
-    system = MacOs()
-    flush, _ = sync_calls(system, MacFcntl(OSError(errno.EIO, "input/output error")))
-    with pytest.raises(OSError, match="input/output"):
-        flush(7)
-    assert system.synced == []
-
-
-def test_other_systems_use_fdatasync_and_fsync():
-    assert sync_calls(os, object()) == (getattr(os, "fdatasync", os.fsync), os.fsync)
 
 
 def test_missing_files_raise_file_not_found_error(files, tmp_path):

@@ -1,0 +1,117 @@
+"""Deleting open files and renaming their directories on a Windows drive, which allows neither.
+
+Responses, flushes and the cleaner may still hold the files of a deleted segment or topic. Waiting
+for them would stall other topics. So a data directory on such a drive gets one more directory:
+
+    trash-delete/3f9c….gone           a deleted file. It may keep its name until it is closed, and
+                                      here that blocks neither a new file nor `rmdir`
+    trash-delete/orders-0.0-delete    a note that contains "orders-0", while the files of that
+                                      directory are moved one by one to `orders-0.0-delete`
+
+Whoever locks the data directory next completes the noted moves, and empties the trash. So a move is
+atomic if the process is killed. It is not flushed, and therefore not atomic if the power fails.
+
+Releases that do not know the trash remove it at their start, because of the ending of its name.
+"""
+
+import errno
+import os
+from contextlib import suppress
+
+from .system_calls import DIRECTORY_MODE, FILE_MODE, OPEN_FLAGS, SystemCalls
+
+TRASH = "trash-delete"
+GONE_ENDING = ".gone"
+
+
+class Trash:
+    """The trash of a data directory, which is created on use. The methods raise OSError."""
+
+    def __init__(self, calls: SystemCalls, data_dir: str) -> None:
+        self._calls = calls
+        self._data_dir = data_dir or "."
+        self._path = f"{self._data_dir}/{TRASH}"
+
+    def unlink(self, path: str) -> None:
+        """Delete a file, and free its name at once even if it is open."""
+        calls = self._calls
+        if calls.keeps_deleted_names and calls.lexists(path):
+            with suppress(OSError):  # The disk is full, or the file is on another one.
+                self._ensure_directory(self._path)
+                calls.replace(path, gone := f"{self._path}/{os.urandom(8).hex()}{GONE_ENDING}")
+                path = gone
+        calls.unlink(path)
+
+    def move_directory(self, source: str, target: str) -> None:
+        """Give a directory of the data directory an unused name, by moving each of its files."""
+        self._ensure_directory(self._path)
+        self._calls.mkdir(f"{self._data_dir}/{target}", DIRECTORY_MODE)
+        self._write_note(source, target)
+        try:
+            self._complete_move(source, target)
+        except OSError as error:
+            # The node must stop, even if the disk is only full. If it used the old name again, its
+            # next start would move the new files.
+            raise OSError(errno.EIO, error.strerror) from error
+
+    def empty(self) -> None:
+        """Complete the moves and deletions of a process that was killed, and remove the trash."""
+        calls = self._calls
+        if not calls.isdir(self._path):
+            return
+        for name in calls.listdir(self._path):
+            if name.endswith(GONE_ENDING):
+                with suppress(OSError):  # Another program still has it open.
+                    calls.unlink(f"{self._path}/{name}")
+            else:
+                self._resume_move(name)
+        with suppress(OSError):
+            calls.rmdir(self._path)
+
+    def _resume_move(self, target: str) -> None:
+        source = self._read_note(target)
+        if {source, target} <= set(self._calls.listdir(self._data_dir)):
+            self._complete_move(source, target)
+        else:  # The move had not begun, or it had ended.
+            self.unlink(f"{self._path}/{target}")
+
+    def _complete_move(self, source: str, target: str) -> None:
+        self._move_files(f"{self._data_dir}/{source}", f"{self._data_dir}/{target}")
+        self.unlink(f"{self._path}/{target}")
+
+    def _move_files(self, source: str, target: str) -> None:
+        calls = self._calls
+        # The topic id goes last, as in `Files.remove_directory`: older releases ignore the note.
+        for name in sorted(calls.listdir(source)):
+            old, new = f"{source}/{name}", f"{target}/{name}"
+            try:
+                calls.replace(old, new)
+            except FileNotFoundError:
+                continue  # A thread has deleted it.
+            except PermissionError:
+                if not calls.isdir(old):
+                    raise
+                self._ensure_directory(new)
+                self._move_files(old, new)
+        calls.rmdir(source)
+
+    def _write_note(self, source: str, target: str) -> None:
+        note = self._calls.open(f"{self._path}/{target}", OPEN_FLAGS | os.O_CREAT, FILE_MODE)
+        try:
+            self._calls.ftruncate(note, 0)
+            self._calls.writev(note, [os.fsencode(f"{source}\n")])
+        finally:
+            self._calls.close(note)
+
+    def _read_note(self, target: str) -> str:
+        """Return the name of the source; empty if the note is incomplete."""
+        note = self._calls.open(f"{self._path}/{target}", OPEN_FLAGS)
+        try:
+            data = self._calls.pread(note, self._calls.fstat(note).st_size, 0)
+        finally:
+            self._calls.close(note)
+        return data.decode(errors="replace").rpartition("\n")[0]
+
+    def _ensure_directory(self, path: str) -> None:
+        with suppress(FileExistsError):
+            self._calls.mkdir(path, DIRECTORY_MODE)
