@@ -28,9 +28,12 @@ strategy) that all members support.
 
 The rules are those of Kafka's classic protocol (KIP-62, KIP-134, KIP-345, KIP-394, KIP-559,
 KIP-814), which eager and cooperative members share: subscriptions and assignments are opaque bytes
-to the broker. Two rules differ from Kafka's. A static member that restarts with other topics causes
-a rebalance (Kafka does not notice the change). And if a client repeats a waiting join or sync, the
-first request is answered with REBALANCE_IN_PROGRESS (Kafka never answers it).
+to the broker. These rules differ from Kafka's:
+
+- A static member that restarts with other topics causes a rebalance. Kafka ignores the change.
+- If the new id of a static member cannot be saved, the group rebalances. Kafka restores the old id.
+- If a client repeats a waiting join or sync, the first request is answered with
+  REBALANCE_IN_PROGRESS. Kafka never answers it.
 """
 
 import re
@@ -194,6 +197,8 @@ class Member:
     @property
     def can_expire(self) -> bool:
         """Whether the session can expire: not while an existing member waits for a response."""
+        # A waiting member cannot send heartbeats, because its request blocks the connection. A new
+        # one still expires, or the joins that clients have abandoned would pile up as members.
         return self.is_new or (self.joining is None and self.syncing is None)
 
     @property
@@ -246,6 +251,8 @@ class ClassicGroup:
             return [Joined(join.handle, error, join.member_id)]
         if not join.member_id:
             return self._join_without_id(join, now_ms)
+        # Only dynamic members get their id in advance. A static one that used such an id could
+        # become a second member with the same instance id.
         if join.member_id in self._pending and join.instance_id is None:
             del self._pending[join.member_id]
             return self._add(join, join.member_id, now_ms)
@@ -261,6 +268,8 @@ class ClassicGroup:
             return [Synced(sync.handle, error)]
         member = self.roster.members[sync.identity.member_id]
         self._awaiting_sync.discard(member.member_id)
+        # The deadline also applies in a stable group, because the partitions of a member that never
+        # asks for them would have no reader.
         if not self._awaiting_sync:
             self._sync_deadline_ms = None
         self._renew_session(member, now_ms)
@@ -270,6 +279,7 @@ class ClassicGroup:
             return [self._synced(member, sync.handle)]
         effects = self._answer_replaced(member)
         member.syncing = sync.handle
+        # The syncs of the other members have no assignments, and would save an empty one.
         if member.member_id == self.roster.leader:
             effects.append(self._save_assignment(sync.assignments))
         return effects
@@ -292,8 +302,12 @@ class ClassicGroup:
         if self.state is State.DEAD:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE, []
         member_id = leaving.member_id
+        # A client that has only its id owns no partitions, so it needs no rebalance. But the join
+        # phase may be waiting for it.
         if self._pending.pop(member_id, None) is not None:
             return ErrorCode.NONE, self._complete_join_if_all(now_ms)
+        # An operator knows only the instance id. A member id that is given has to match, so that a
+        # replaced process cannot remove its successor.
         if not member_id and leaving.instance_id is not None:
             member_id = self.roster.id_of(leaving.instance_id) or ""
         error = self.roster.check(member_id, leaving.instance_id)
@@ -308,6 +322,7 @@ class ClassicGroup:
         Kafka keeps such a member for five minutes, and the other members wait for it.
         """
         for member in self.roster.members.values():
+            # An existing member keeps its place, because it may repeat the join with its id.
             if member.joining is handle and member.is_new:
                 self._renew_session(member, now_ms)
 
@@ -330,6 +345,7 @@ class ClassicGroup:
         if is_outsider and identity.instance_id is None:
             is_empty = self.state is State.EMPTY
             return ErrorCode.NONE if is_empty else ErrorCode.UNKNOWN_MEMBER_ID
+        # Such a consumer may still send an id, for example if it has `group.instance.id` set.
         if identity.generation < 0 and self.state is State.EMPTY:
             return ErrorCode.NONE
         error = self._check_identity(identity)
@@ -368,6 +384,7 @@ class ClassicGroup:
 
         None also stands for subscriptions in an unknown format.
         """
+        # A wrong guess would let the offsets of a topic that is being read expire or be deleted.
         if not self.is_empty and self.roster.protocol_type != CONSUMER_PROTOCOL_TYPE:
             return None
         topics: set[str] = set()
@@ -449,6 +466,7 @@ class ClassicGroup:
 
         The group stays usable: it may be joined before its deletion is in the log.
         """
+        # Members would lose their committed offsets, and skip or repeat records after a rebalance.
         if self.state is not State.EMPTY:
             return ErrorCode.NON_EMPTY_GROUP
         self._pending.clear()
@@ -506,6 +524,7 @@ class ClassicGroup:
             effects += self._remove(dead)
             effects += self._rebalance(now_ms)
         elif overdue:
+            # The join phase may have been waiting only for the ids that have just expired.
             effects += self._complete_join_if_all(now_ms)
         if self._join_deadline_ms is not None and self._join_deadline_ms <= now_ms:
             effects += self._end_join_phase(now_ms)
@@ -518,23 +537,29 @@ class ClassicGroup:
         self.state = State.STABLE if self.roster.members else State.EMPTY
 
     def _check_join(self, join: Join) -> ErrorCode:
+        # The client has to find the new coordinator, or two nodes would assign the same partitions.
         if self.state is State.DEAD:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
+        # A full group still accepts its own members, or it could never rebalance. Unused ids count
+        # towards the limit, because each of them can become a member without a further check.
         is_known = join.member_id in self.roster.members or join.member_id in self._pending
         is_known |= self.roster.id_of(join.instance_id) is not None
         if not is_known and len(self.roster.members) + len(self._pending) >= self._limits.max_size:
             return ErrorCode.GROUP_MAX_SIZE_REACHED
+        # Any member may become the leader, so one strategy has to be known to all of them.
         if not self.roster.supports(join):
             return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
         return ErrorCode.NONE
 
     def _join_without_id(self, join: Join, now_ms: int) -> list[Effect]:
+        # A static member needs no id in advance: a repeated join finds it by its instance id.
         if join.instance_id is not None:
             member_id = self._new_id(join.instance_id)
             if self.roster.id_of(join.instance_id) is not None:
                 return self._replace_static(join, member_id, now_ms)
             return self._add(join, member_id, now_ms)
         member_id = self._new_id(join.client_id)
+        # Before version 4 of JoinGroup, clients do not understand MEMBER_ID_REQUIRED.
         if not join.needs_id_first:
             return self._add(join, member_id, now_ms)
         # A first join may wait for minutes. If the client timed out and tried again without an id,
@@ -555,7 +580,9 @@ class ClassicGroup:
         has_changed = member.protocols != join.protocols
         reason = "has joined again with other partitions"
         if self.state is State.STABLE and not has_changed:
-            # The leader rejoins to request a rebalance.
+            # The leader rejoins when it sees a change that no subscription shows, such as new
+            # partitions. Without a rebalance, these would have no reader. Before the group is
+            # stable, its join is only a retry, because it has yet to assign.
             has_changed = member.member_id == self.roster.leader
             reason = "has requested it as the leader of the group"
         if self.state is State.PREPARING or has_changed:
@@ -567,6 +594,8 @@ class ClassicGroup:
             if self.state is not State.PREPARING:
                 self._add_reason(member, reason)
             return [*effects, *self._rebalance(now_ms)]
+        # Nothing has changed, so the member has probably missed its response. It gets that again,
+        # because a rebalance for each retry would interrupt all other members.
         self._renew_session(member, now_ms)
         return [self._joined(member, join.handle)]
 
@@ -576,6 +605,7 @@ class ClassicGroup:
         old_id, old_leader = roster.id_of(instance_id) or "", roster.leader
         effects = self._answer_waiting(roster.members[old_id], ErrorCode.FENCED_INSTANCE_ID)
         member = roster.rename(instance_id, member_id)
+        # The new process has to sync in place of the old one, whose id is no longer in the roster.
         if old_id in self._awaiting_sync:
             self._awaiting_sync.remove(old_id)
             self._awaiting_sync.add(member_id)
@@ -583,17 +613,29 @@ class ClassicGroup:
         member.update(join)
         self._renew_session(member, now_ms)
         has_changed = before != roster.comparable_subscription(member)
+        # A restart normally needs no rebalance (KIP-345), with three exceptions:
+        # - The group is not stable. Its leader may be assigning partitions to the old id, so the
+        #   new id would get none, and these partitions would have no reader.
+        # - The member wants other topics than those in its assignment.
+        # - The members would now choose another strategy than the one that made the assignment.
         if self.state is not State.STABLE or has_changed or roster.vote() != roster.protocol_name:
             self._add_reason(member, "has started again")
             return [*effects, *self._rebalance(now_ms)]
-        # A client that cannot skip the assignment must not learn that it is the leader.
+        # A restarted leader must not assign, because a stable group would ignore the result. It
+        # should still know its role, because only the leader watches all topics for new partitions
+        # (KIP-814). A client that cannot be told to skip the assignment gets its old id as that of
+        # the leader, and so acts as an ordinary member.
         leader = (roster.leader if join.can_skip_assignment else old_leader) or ""
 
         def then(error: ErrorCode, now_ms: int) -> list[Effect]:
+            # During the write, another request may have replaced this join and answered it. Or a
+            # rebalance may have begun, which will answer it with the next generation.
             if member.joining is not join.handle or self.state is not State.STABLE:
-                return []  # A later change has already answered this join.
+                return []
             return self._static_saved(member, leader, error, now_ms)
 
+        # The response waits until the new id is in the log. Otherwise a new coordinator could load
+        # the old id, and fence the running process.
         return [*effects, Save(roster.saved(self.generation), then)]
 
     def _static_saved(
@@ -602,6 +644,7 @@ class ClassicGroup:
         """Answer the join of a restarted static member, whose new id is in the log now."""
         handle, member.joining = member.joining, None
         if error:
+            # The log may still have the old id. A rebalance ends by saving the whole group again.
             self._add_reason(member, f"could not be stored ({error.name})")
             return [Joined(handle, error, member.member_id), *self._rebalance(now_ms)]
         member.is_new = False
@@ -610,6 +653,7 @@ class ClassicGroup:
 
     def _rebalance(self, now_ms: int) -> list[Effect]:
         """Start a rebalance, or complete the join phase if every member has joined."""
+        # A running join phase keeps its deadline, or a series of joins could prolong it for ever.
         if self.state is State.PREPARING:
             return self._complete_join_if_all(now_ms)
         effects: list[Effect] = []
@@ -618,6 +662,7 @@ class ClassicGroup:
             for member in self.roster.members.values():
                 member.assignment = b""
                 effects += self._fail_sync(member, ErrorCode.REBALANCE_IN_PROGRESS, now_ms)
+        # Members can no longer sync with the old generation, and must not be removed for that.
         self._sync_deadline_ms = None
         self._awaiting_sync.clear()
         is_first = self.state is State.EMPTY
@@ -633,6 +678,8 @@ class ClassicGroup:
         return [*effects, *self._complete_join_if_all(now_ms)]
 
     def _complete_join_if_all(self, now_ms: int) -> list[Effect]:
+        # During the initial delay all known members have joined, but more are expected. So is a
+        # client that has just received its id. Going on without them would cost another rebalance.
         if self.state is not State.PREPARING or self._initial_wait is not None or self._pending:
             return []
         # A member that has not joined again may still be working on its partitions. If these were
@@ -646,6 +693,8 @@ class ClassicGroup:
         wait = self._initial_wait
         if wait is not None and wait.has_new_members:
             delay_ms = min(self._limits.initial_rebalance_delay_ms, wait.left_ms)
+            # The delays add up to the rebalance timeout at most, so the first join does not time
+            # out.
             if delay_ms > 0:
                 self._initial_wait = _InitialWait(wait.left_ms - delay_ms)
                 self._join_deadline_ms = now_ms + delay_ms
@@ -668,6 +717,8 @@ class ClassicGroup:
         effects = self._remove(overdue)
         self._join_deadline_ms = None
         joined = [member for member in self.roster.members.values() if member.joining is not None]
+        # Only absent static members are left, so a new generation would have no leader to assign
+        # partitions. The group waits until one of them joins, or their sessions expire.
         if self.roster.members and not joined:
             self._join_deadline_ms = now_ms + max(self.roster.rebalance_timeout_ms(), 1)
             return effects
@@ -676,7 +727,10 @@ class ClassicGroup:
         if not joined:
             self.state = State.EMPTY
             self.roster.protocol_name = self.roster.leader = None
+            # Without this record, a new coordinator would load the former members and wait for
+            # them.
             return [*effects, Save(self.roster.saved(self.generation), _no_effects)]
+        # An absent static leader gets no response, so all members would wait for it in vain.
         if self.roster.leader is None or self.roster.members[self.roster.leader].joining is None:
             self.roster.leader = joined[0].member_id
         self.roster.protocol_name = self.roster.vote()
@@ -723,10 +777,14 @@ class ClassicGroup:
         error = self._check_identity(sync.identity)
         if error:
             return error
+        # A member that assumes another protocol could misread its assignment. Before version 5 of
+        # SyncGroup, clients do not name the protocol (KIP-559).
         if sync.protocol_type not in (None, self.roster.protocol_type):
             return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
         if sync.protocol_name not in (None, self.roster.protocol_name):
             return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
+        # The generation is about to be replaced. A member that waited for its assignment would not
+        # join again, and so would hold up the rebalance.
         if self.state is State.PREPARING:
             return ErrorCode.REBALANCE_IN_PROGRESS
         return ErrorCode.NONE
@@ -735,8 +793,11 @@ class ClassicGroup:
         generation = self.generation
 
         def then(error: ErrorCode, now_ms: int) -> list[Effect]:
+            # A rebalance during the write has made this assignment obsolete, and answered the
+            # waiting members. The state alone may not show that: the next generation can be
+            # completing by now.
             if self.state is not State.COMPLETING or self.generation != generation:
-                return []  # A rebalance has already answered the waiting members.
+                return []
             return self._assignment_saved(assignments, error, now_ms)
 
         # Members get their partitions only when the assignment is in the log. Otherwise a new
@@ -749,6 +810,7 @@ class ClassicGroup:
         """Answer the waiting syncs when the leader's assignment is written or cannot be written."""
         effects: list[Effect] = []
         if error:
+            # Members must not use an assignment that a new coordinator might not find.
             for member in self.roster.members.values():
                 effects += self._fail_sync(member, error, now_ms)
             self._add_reason("the assignment", f"could not be stored ({error.name})")
@@ -773,6 +835,7 @@ class ClassicGroup:
 
     def _check_identity(self, identity: Identity) -> ErrorCode:
         """Return an error unless the sender is a member of the current generation."""
+        # The new coordinator may have given this member's partitions to another one.
         if self.state is State.DEAD:
             return ErrorCode.COORDINATOR_NOT_AVAILABLE
         error = self.roster.check(identity.member_id, identity.instance_id)
@@ -809,6 +872,7 @@ class ClassicGroup:
 
     def _fail_sync(self, member: Member, error: ErrorCode, now_ms: int) -> list[Effect]:
         """Answer a waiting sync with an error, and give the member time to join again."""
+        # It could send no heartbeats while it waited, so its session might otherwise end at once.
         if member.syncing is not None:
             self._renew_session(member, now_ms)
         return self._answer_sync(member, error)
@@ -900,14 +964,18 @@ class Roster:
             owner = self._static_ids.get(instance_id)
             if owner is None:
                 return ErrorCode.UNKNOWN_MEMBER_ID
+            # Two processes have the same instance id. UNKNOWN_MEMBER_ID would make the older one
+            # join again, and they would keep replacing each other. This error stops it (KIP-345).
             if owner != member_id:
                 return ErrorCode.FENCED_INSTANCE_ID
         return ErrorCode.NONE if member_id in self.members else ErrorCode.UNKNOWN_MEMBER_ID
 
     def supports(self, join: Join) -> bool:
         """Whether a joining member supports at least one protocol that all members support."""
+        # If the first member had no protocol, `vote` would have nothing to choose from.
         if not self.members:
             return bool(join.protocol_type and join.protocols)
+        # Other kinds of client, such as Kafka Connect, cannot read the subscriptions of consumers.
         if join.protocol_type != self.protocol_type:
             return False
         return not self._common_protocols().isdisjoint(name for name, _ in join.protocols)
