@@ -12,7 +12,7 @@ returns it if it loses the leadership after the append, while it waits for its f
 from collections.abc import Iterable
 from typing import Final, Literal
 
-Outcome = Literal["ok", "fail", "info"]
+OperationOutcome = Literal["ok", "fail", "info"]
 
 REFUSED: Final = frozenset(
     {
@@ -31,7 +31,7 @@ REFUSED: Final = frozenset(
 """Names of the errors after which a record is certainly not in the log."""
 
 
-def outcome_of(errors: Iterable[str | None]) -> Outcome:
+def outcome_of(errors: Iterable[str | None]) -> OperationOutcome:
     """Return the outcome of an operation from the errors of all attempts; None means acknowledged.
 
     It is `ok` if any attempt was acknowledged; otherwise `info` if the outcome of any attempt is

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from .event import FAIL, INFO, INVOKE, OK, Event, Process
-from .outcome import Outcome
+from .outcome import OperationOutcome
 
 
 class HistoryLog:
@@ -63,7 +63,7 @@ class Recorder:
 
     def end(
         self,
-        outcome: Outcome,
+        outcome: OperationOutcome,
         f: str,
         value: Any,
         rebalanced_keys: Iterable[str],

@@ -55,6 +55,7 @@ from ..metadata.records import (
     TopicDeleted,
 )
 from ..raft.records import MetadataRecord
+from ..runtime.step_type import Steps
 from ..runtime.tasks import guarded, start_task
 from .brokers import (
     Liveness,
@@ -66,7 +67,7 @@ from .brokers import (
     register_broker,
 )
 from .clocks import Clocks
-from .command import CommandResult, LongCommand, Steps
+from .command import CommandResult, LongCommand
 from .controller import Command, Controller
 from .elections import balance, elect_longest_logs
 from .faults import remove_faulty

@@ -46,7 +46,8 @@ from ..metadata.image import BrokerImage, Image, PartitionImage
 from ..metadata.records import BrokerChanged, BrokerRegistered, BrokerState, BrokerUnregistered
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
-from .command import PARTITION_WORK, CommandResult, Steps
+from ..runtime.step_type import Steps
+from .command import PARTITION_WORK, CommandResult
 from .partitions import (
     PartitionRules,
     change_records,

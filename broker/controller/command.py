@@ -6,20 +6,18 @@ arguments. A command that may concern many partitions is a generator, so that th
 serve clients between its steps. The image stays the same until the command ends.
 """
 
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
 from ..metadata.image import Image
 from ..raft.records import ClusterCreated, MetadataRecord
+from ..runtime.step_type import Steps
 
 PARTITION_WORK = 4
 """To decide on a partition takes as long as this many entries of `runtime.steps`."""
-T = TypeVar("T")
-Steps: TypeAlias = Generator[int, None, T]
-"""The same as in `runtime.steps`, which pure modules cannot import."""
 
 
 @dataclass(frozen=True, slots=True)

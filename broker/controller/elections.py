@@ -20,7 +20,8 @@ from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
-from .command import PARTITION_WORK, CommandResult, Steps
+from ..runtime.step_type import Steps
+from .command import PARTITION_WORK, CommandResult
 from .log_ends import LogEnds, Report
 from .partitions import Election, all_partitions, change_records, rules_of, update_partition
 

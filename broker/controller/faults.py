@@ -20,8 +20,9 @@ from ..config.broker import BrokerConfig
 from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
+from ..runtime.step_type import Steps
 from .brokers import check_broker_epoch
-from .command import PARTITION_WORK, CommandResult, Steps
+from .command import PARTITION_WORK, CommandResult
 from .partitions import PartitionRules, change_records, rules_of, update_partition
 
 

@@ -38,8 +38,9 @@ from ..config.broker import BrokerConfig
 from ..metadata.image import Image, PartitionImage, TopicImage
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
+from ..runtime.step_type import Steps
 from .brokers import check_broker_epoch
-from .command import PARTITION_WORK, CommandResult, Steps
+from .command import PARTITION_WORK, CommandResult
 from .partitions import change_records, rules_of, update_partition
 
 ANY_EPOCH = -1

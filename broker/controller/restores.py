@@ -11,7 +11,8 @@ from ..metadata.image import Image
 from ..metadata.records import ProducerIdsReserved
 from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
-from .command import PARTITION_WORK, CommandResult, Steps
+from ..runtime.step_type import Steps
+from .command import PARTITION_WORK, CommandResult
 from .partitions import all_partitions, change_records
 
 MAX_FIRST_EPOCH = 2_100_000_000

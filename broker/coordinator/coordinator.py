@@ -21,7 +21,7 @@ from ...protocol.primitives import ProtocolError
 from ..log.files import CorruptLog, StorageError
 from ..peers.leaders import partition_of
 from ..replica.partition import Partition
-from ..runtime.steps import Steps
+from ..runtime.step_type import Steps
 from ..runtime.tasks import restarting, start_task
 from .node_parts import NodeParts
 from .shard import Shard

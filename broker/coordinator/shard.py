@@ -32,7 +32,8 @@ from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
 from ..runtime.process import WallClock
-from ..runtime.steps import ENTRIES_PER_STEP, Steps
+from ..runtime.step_type import Steps
+from ..runtime.steps import ENTRIES_PER_STEP
 from .errors import after_append
 from .table import NO_PRODUCER_ID, Table
 

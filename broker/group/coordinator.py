@@ -18,7 +18,8 @@ from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
 from ..replica.partition import Partition
 from ..runtime.outcome import outcome
-from ..runtime.steps import Steps, release
+from ..runtime.step_type import Steps
+from ..runtime.steps import release
 from .classic.service import ClassicGroups
 from .offset_manager import OffsetManager
 from .records import GROUP_TYPES, ModernKey

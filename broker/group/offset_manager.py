@@ -11,7 +11,7 @@ from ...protocol.errors import ErrorCode
 from ..coordinator.node_parts import NodeParts
 from ..coordinator.shard import Done, Write
 from ..log.topic_partition import TopicPartition
-from ..runtime.steps import Steps
+from ..runtime.step_type import Steps
 from . import records
 from .kind import Identity, loggable
 from .offsets import Change

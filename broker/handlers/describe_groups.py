@@ -15,7 +15,7 @@ from ..group.kind import MemberDescription
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import GROUP
-from ..runtime.steps import Steps
+from ..runtime.step_type import Steps
 
 FIRST_VERSION_WITH_NOT_FOUND = 6
 

@@ -15,7 +15,7 @@ from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from ..runtime.steps import Steps
+from ..runtime.step_type import Steps
 
 
 def handle(

@@ -18,7 +18,8 @@ from ..replica.partition import Partition
 from ..replica.producers import NO_SEQUENCE, TransactionState
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from ..runtime.steps import Steps, collect
+from ..runtime.step_type import Steps
+from ..runtime.steps import collect
 from .shared.topics import look_up
 
 

@@ -11,7 +11,8 @@ from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
-from ..runtime.steps import Steps, collect
+from ..runtime.step_type import Steps
+from ..runtime.steps import collect
 from ..transaction.transaction import TransactionMetadata, indexes_by_topic
 
 

@@ -24,7 +24,8 @@ from ..peers.leaders import coordinator_of
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.topic_creation import create_topic
-from ..runtime.steps import Steps, collect, finish
+from ..runtime.step_type import Steps
+from ..runtime.steps import collect, finish
 from .shared.topics import alive_endpoint
 
 FIRST_VERSION_WITH_KEYS = 4

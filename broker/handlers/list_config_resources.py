@@ -11,7 +11,8 @@ from ...protocol.errors import ErrorCode
 from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from ..runtime.steps import Steps, collect
+from ..runtime.step_type import Steps
+from ..runtime.steps import collect
 
 FIRST_VERSION_WITH_TYPES = 1
 

@@ -10,7 +10,8 @@ from ..group.shard import GroupState
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import CLUSTER, DESCRIBE, GROUP
-from ..runtime.steps import Steps, finish
+from ..runtime.step_type import Steps
+from ..runtime.steps import finish
 
 
 async def handle(

@@ -29,7 +29,8 @@ from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.forwarding import controller_of
 from ..requests.permissions import CLUSTER, CREATE, DESCRIBE, FULL_ACCESS, TOPIC, Access
-from ..runtime.steps import Steps, finish
+from ..runtime.step_type import Steps
+from ..runtime.steps import finish
 from .shared.topics import alive_endpoints, auto_create, find_topic, leader_of
 
 ALL_TOPICS_BY_EMPTY_LIST = 0

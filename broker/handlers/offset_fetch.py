@@ -29,7 +29,7 @@ from ..metadata.image import Image, TopicImage
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
-from ..runtime.steps import Steps
+from ..runtime.step_type import Steps
 from .shared.topics import find_topic
 
 FIRST_VERSION_WITH_GROUPS = 8

@@ -19,7 +19,7 @@ from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, GROUP, TOPIC, Access
-from ..runtime.steps import Steps
+from ..runtime.step_type import Steps
 from .shared.share_groups import share_groups_for
 
 

@@ -59,7 +59,7 @@ from .segment import CLEANED_ENDING, SWAP_ENDING, Batch, Segment, add_to_fingerp
 WRITE_BYTES = 256 * 1024
 """Compacted batches are collected until they have this size, and then written together."""
 
-Steps: TypeAlias = Generator[Sequence[File | str], None, None]
+CompactionSteps: TypeAlias = Generator[Sequence[File | str], None, None]
 """The steps of a compaction. Each yields the files to flush before the next one; PAUSE if there are
 none."""
 
@@ -81,7 +81,7 @@ class Round:
         self.on_purge: Callable[[int], None] = lambda offset: None
         """Called in the step in which the log loses tombstones or markers, all below the offset."""
 
-    def steps(self) -> Steps:
+    def steps(self) -> CompactionSteps:
         """Compact the log, one step at a time. Close the generator to abandon the compaction."""
         truncations = self._log.truncations
         self._log.is_being_rewritten = True
@@ -94,14 +94,14 @@ class Round:
         finally:
             self._log.is_being_rewritten = False
 
-    def _steps(self) -> Steps:
+    def _steps(self) -> CompactionSteps:
         """Do the work of `steps`; end early if the log is truncated in the meantime."""
         with suppress(_SegmentDeleted):
             yield from finish_swaps(self._log)
             yield from self._read_keys()
             yield from self._clean_groups()
 
-    def _read_keys(self) -> Steps:
+    def _read_keys(self) -> CompactionSteps:
         """Find the newest offset of each key in the part that is not compacted yet."""
         part, newest = self._part, self._survival.newest
         transactions = self._transactions(part.start_offset)
@@ -119,7 +119,7 @@ class Round:
                 yield PAUSE
             newest.end_offset = segment.next_offset
 
-    def _clean_groups(self) -> Steps:
+    def _clean_groups(self) -> CompactionSteps:
         """Compact all segments below the offset up to which the keys were read."""
         end_offset = self._survival.newest.end_offset
         part = [each for each in self._log.segments[:-1] if each.base_offset < end_offset]
@@ -237,7 +237,7 @@ def swap(
     return True
 
 
-def finish_swaps(log: Log) -> Steps:
+def finish_swaps(log: Log) -> CompactionSteps:
     """Rename the files of compacted segments that are still named .swap (step 4).
 
     Another replacement at the same base offset would use, and remove, the same .swap files.
@@ -247,7 +247,7 @@ def finish_swaps(log: Log) -> Steps:
             yield from _finish_swap(log, segment)
 
 
-def _finish_swap(log: Log, new: Segment) -> Steps:
+def _finish_swap(log: Log, new: Segment) -> CompactionSteps:
     """Make the removal of the old segments durable, and rename the .swap files of `new`."""
     yield [log.directory]
     if log.holds([new]):

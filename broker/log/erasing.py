@@ -17,12 +17,12 @@ from .recovery import Confirmed, list_segments
 from .salvage import padding
 from .scan import MAX_OFFSET, Expectations, scan
 from .segment import INDEX_SUFFIXES, Segment
-from .steps import STEP_BYTES, Pace, Stepwise
+from .steps import STEP_BYTES, LogSteps, Pace
 
 
 def find_damaged(
     files: Files, directory: str, confirmed: Confirmed
-) -> Stepwise[tuple[Segment, Hole] | None]:
+) -> LogSteps[tuple[Segment, Hole] | None]:
     """Return the segment with the log start and its deleted part, if that part is damaged."""
     if not confirmed.topic_id:  # Only a manifest, which has that id, proves the log start.
         return None
@@ -42,7 +42,7 @@ def find_damaged(
     return segment, deleted
 
 
-def erase(files: Files, segment: Segment, deleted: Hole) -> Stepwise[None]:
+def erase(files: Files, segment: Segment, deleted: Hole) -> LogSteps[None]:
     """Replace the deleted part by an empty batch. Forget the log's fingerprints first."""
     path = segment.path("log")
     try:
@@ -54,7 +54,7 @@ def erase(files: Files, segment: Segment, deleted: Hole) -> Stepwise[None]:
         files.unlink(path + TEMPORARY_ENDING)
 
 
-def _is_valid(file: File, deleted: Hole, expected: Expectations) -> Stepwise[bool]:
+def _is_valid(file: File, deleted: Hole, expected: Expectations) -> LogSteps[bool]:
     """Return whether log recovery would accept the deleted batches, and their place in the log."""
     pace = Pace()
     with suppress(CorruptLog):
@@ -76,7 +76,7 @@ def _epoch_at(file: File, position: int, min_offset: int) -> int | None:
     return None
 
 
-def _copy_without(files: Files, file: File, deleted: Hole) -> Stepwise[File]:
+def _copy_without(files: Files, file: File, deleted: Hole) -> LogSteps[File]:
     epoch = _epoch_at(file, deleted.end_position, deleted.end_offset) or 0
     empty, _ = padding(deleted.start_offset, deleted.end_offset, epoch)
     copy = files.write_temporary(file.path, empty)

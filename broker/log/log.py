@@ -54,7 +54,7 @@ from .scan import (
     Gaps,
 )
 from .segment import Batch, FileSlice, Segment
-from .steps import Result, Stepwise, ignore_progress, run_through
+from .steps import LogSteps, Result, ignore_progress, run_through
 from .time_lookup import FoundOffset, Walk
 
 MAX_DESCRIBED_HOLES = 3
@@ -231,7 +231,7 @@ class Log:
         before_keeping: BeforeKeeping,
         *,
         clean: bool,
-    ) -> "Stepwise[Log]":
+    ) -> "LogSteps[Log]":
         """Do the same as `open`, in steps."""
         recovery_point, log_start_offset = confirmed.recovery_point, confirmed.log_start_offset
         segments, aborted, unindexed_offset, scanned_offset = yield from load_segments(

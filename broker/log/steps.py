@@ -7,7 +7,8 @@ from collections.abc import Callable, Generator
 from typing import TypeAlias, TypeVar
 
 Result = TypeVar("Result")
-Stepwise: TypeAlias = Generator[int, None, Result]
+LogSteps: TypeAlias = Generator[int, None, Result]
+"""Work on a log that yields the offset that it has reached, and returns a result."""
 
 STEP_BYTES = 1 << 20
 """The work of one step."""
@@ -20,7 +21,7 @@ def ignore_progress(offset: int) -> None:
 
 
 def run_through(
-    steps: Stepwise[Result], on_step: Callable[[int], None] = ignore_progress
+    steps: LogSteps[Result], on_step: Callable[[int], None] = ignore_progress
 ) -> Result:
     """Run all steps without a pause, and return their result."""
     while True:

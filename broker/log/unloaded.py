@@ -30,7 +30,7 @@ from .recovery import (
 )
 from .scan import MAX_OFFSET, Expectations
 from .segment import Segment
-from .steps import Pace, Stepwise, run_through
+from .steps import LogSteps, Pace, run_through
 
 
 class UnloadedLog:
@@ -63,7 +63,7 @@ class UnloadedLog:
 
     def open(
         self, options: LogOptions, damage: CorruptLog, before_keeping: BeforeKeeping
-    ) -> Stepwise[None]:
+    ) -> LogSteps[None]:
         """Find the end of the log. As in log recovery, an incomplete write is cut off."""
         segments = yield from self._list_segments(options.index_interval_bytes)
         last, first_index = segments[-1], first_unconfirmed(segments, self.confirmed)
@@ -85,7 +85,7 @@ class UnloadedLog:
         log.report(damage)
         log.suspects = [each for each in log.suspects if not (each.holes or each.is_verified)]
 
-    def _list_segments(self, interval_bytes: int) -> Stepwise[list[Segment]]:
+    def _list_segments(self, interval_bytes: int) -> LogSteps[list[Segment]]:
         """Return the segments, with an empty one in the place of missing first ones."""
         files, directory, confirmed = self._files, self._directory, self.confirmed
         expected = Expectations(confirmed.gaps)
@@ -104,7 +104,7 @@ class UnloadedLog:
 
     def _cut_incomplete_write(
         self, segments: list[Segment], index: int, before_keeping: BeforeKeeping
-    ) -> Stepwise[bool]:
+    ) -> LogSteps[bool]:
         """End the log at the first unconfirmed hole of a segment that `before_keeping` allows."""
         segment = segments[index]
         for hole in segment.holes:
@@ -176,7 +176,7 @@ class UnloadedLog:
             last.next_offset = log.written_offset = log.log_end_offset = end_offset
             run_through(_find_holes(last))
 
-    def prepare_cut(self, offset: int) -> Stepwise[list[str]]:
+    def prepare_cut(self, offset: int) -> LogSteps[list[str]]:
         """Copy the rest of the segment with `offset` for `cut_at`; the log stays as it is."""
         segment = self.log.segment_of(offset)
         position = segment.position_of(offset)
@@ -197,7 +197,7 @@ class UnloadedLog:
         return truncate_at(self._files, segments, damage, copies=copies)
 
 
-def _find_holes(segment: Segment, max_end: int | None = None) -> Stepwise[None]:
+def _find_holes(segment: Segment, max_end: int | None = None) -> LogSteps[None]:
     pace = Pace()
     for size_bytes in segment.find_holes(max_end):
         if pace.ends_step(size_bytes):

@@ -29,7 +29,8 @@ from ..raft.metadata_log import METADATA_LOG
 from ..replica.manager import ReplicaManager
 from ..replica.store import PartitionStore
 from ..runtime.process import ExpirationClock
-from ..runtime.steps import Steps, finish
+from ..runtime.step_type import Steps
+from ..runtime.steps import finish
 from ..runtime.tasks import start_task
 from .data_dir import DataDir
 from .replica_host import ReplicaHost

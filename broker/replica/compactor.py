@@ -13,7 +13,7 @@ import asyncio
 import logging
 from contextlib import closing
 
-from ..log.cleaner import Round, Steps
+from ..log.cleaner import CompactionSteps, Round
 from ..log.compaction import (
     KEY_ENTRY_BYTES,
     NO_HOLD,
@@ -141,7 +141,7 @@ class Compactor:
         in_sync, now_ms = partition.in_sync, self._replicas.now_ms()
         return Hold(self._replica_wait_ms, in_sync.slowest_offset(now_ms) if in_sync else None)
 
-    async def _run_steps(self, steps: Steps, partition: Partition) -> None:
+    async def _run_steps(self, steps: CompactionSteps, partition: Partition) -> None:
         """Run a compaction with rests between its steps; stop if the partition is removed."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + WORK_MS / 1000

@@ -18,7 +18,7 @@ from ..log.checkpoints import ProducerEntry, decode_snapshot, encode_snapshot, s
 from ..log.files import CorruptLog, Files, StorageError, StorageFailed
 from ..log.log import Log
 from ..log.scan import MAX_OFFSET
-from ..log.steps import Pace, Stepwise
+from ..log.steps import LogSteps, Pace
 from ..runtime.process import WallClock
 from .producers import WINDOW, Producer, Producers, SentBatch, TransactionState
 
@@ -101,7 +101,7 @@ class Replay:
         elif not header.is_control:
             self.producers.replay(header, self._now_ms)
 
-    def finish(self) -> Stepwise[Producers]:
+    def finish(self) -> LogSteps[Producers]:
         """Replay the rest of the log, yielding between steps, and return the producer state.
 
         Aborted transactions that were missing from the log's transaction indexes are added to them.
@@ -132,7 +132,7 @@ class Snapshots:
         offset, saved = self._load(opened, max_offset)
         return Replay(opened, offset, saved, high_watermark, self._clock.now_ms())
 
-    def rebuild(self, opened: Log, high_watermark: int) -> Stepwise[Producers]:
+    def rebuild(self, opened: Log, high_watermark: int) -> LogSteps[Producers]:
         """Restore the producers from the whole log; replace its snapshots and transaction indexes.
 
         The old snapshot is still used for two things. It supplies the producers whose batches have

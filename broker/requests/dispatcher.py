@@ -17,7 +17,8 @@ from collections.abc import Callable, Coroutine
 from types import GeneratorType
 from typing import Any, cast
 
-from ..runtime.steps import Steps, begin
+from ..runtime.step_type import Steps
+from ..runtime.steps import begin
 from .context import Context
 from .exchange import Exchange, Handle, Route
 

@@ -5,5 +5,6 @@ events       the latest log lines, for `minikafka events` and the web UI
 refusal_log  log lines for refused requests
 tasks        starts background work, and reacts to its failure
 steps        runs long work in short steps
+step_type    the type of such work
 outcome      lets a coroutine wait for a callback
 """

@@ -10,10 +10,11 @@ Work that fits into one step never waits.
 """
 
 import asyncio
-from collections.abc import Callable, Coroutine, Generator, Iterable
+from collections.abc import Callable, Coroutine, Iterable
 from contextlib import suppress
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeVar
 
+from .step_type import Steps
 from .tasks import start_task
 
 ENTRIES_PER_STEP = 256
@@ -22,7 +23,6 @@ STEPS_PER_TURN = 8
 """A task keeps its turn for some steps, because to pass it on costs an iteration of the loop."""
 
 T = TypeVar("T")
-Steps: TypeAlias = Generator[int, None, T]
 
 
 def take_step(work: Steps[Any]) -> None:

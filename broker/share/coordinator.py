@@ -21,7 +21,8 @@ from ..coordinator.node_parts import NodeParts
 from ..coordinator.shard import CompactedShard, Write
 from ..replica.partition import Partition
 from ..runtime.outcome import outcome
-from ..runtime.steps import Steps, release
+from ..runtime.step_type import Steps
+from ..runtime.steps import release
 from . import records
 from .records import Stored
 from .state import SharePartitionKey, ShareState, ShareSummary, StateBatch

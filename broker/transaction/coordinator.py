@@ -33,7 +33,8 @@ from ..coordinator.shard import Done
 from ..coordinator.table import NO_PRODUCER_ID
 from ..log.topic_partition import TopicPartition
 from ..replica.partition import Partition
-from ..runtime.steps import ENTRIES_PER_STEP, Steps, release
+from ..runtime.step_type import Steps
+from ..runtime.steps import ENTRIES_PER_STEP, release
 from .markers import MarkerWriter
 from .shard import IdState, TransactionShard, log_failure
 from .transaction import ProducerEpoch, TransactionMetadata, TransactionStateMachine

@@ -73,7 +73,7 @@ _LOCK: Final = threading.Lock()
 
 Failure = tuple[FailureReport, Decision | None]
 """An exception of the handler as text, and the Retry, Reject or the like that it stands for."""
-Outcome = tuple[object, Failure | None]
+CallResult = tuple[object, Failure | None]
 """The handler's result, if the worker needs it, and its failure."""
 
 
@@ -159,7 +159,7 @@ class HandlerProcess:
             if not connection.poll(timeout_s):
                 self._end(grace_s=0)
                 raise HandlerTimeout(f"timed out after {timeout_s} s")
-            result, failure = cast("Outcome", connection.recv())
+            result, failure = cast("CallResult", connection.recv())
         except (EOFError, OSError):
             status = self._end(grace_s=CRASH_TIMEOUT_S)
             raise HandlerDied(f"the handler's process exited with {status}") from None
@@ -308,7 +308,7 @@ def _serve(connection: Connection, handler: Handler, needs_results: bool) -> Non
 
 
 def _outcome(call: HandlerCall, arguments: bytes, needs_results: bool) -> bytes:
-    """In the child: call the handler with pickled arguments, and return the pickled Outcome."""
+    """In the child: call the handler with pickled arguments, and return the pickled CallResult."""
     try:
         result = call(*pickle.loads(arguments))  # noqa: S301 - from the parent
         return pickle.dumps((result if needs_results else None, None))

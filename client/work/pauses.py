@@ -20,7 +20,7 @@ from typing import Final, Generic, Literal
 
 from .in_flight import InFlight, W, Work
 
-Hold = Literal["operator", "cluster"]
+HoldCause = Literal["operator", "cluster"]
 """An operator has paused the worker's queue, or the worker cannot find out whether one has."""
 
 PROBE_S: Final = 10.0
@@ -69,7 +69,7 @@ class Pauses(Generic[W]):
         """Whether the program has paused the worker, or its queue is paused or may be."""
         self.reason = ""
         """The text of the Pause with which a handler has paused the worker; empty if none has."""
-        self._hold: Hold | None = None
+        self._hold: HoldCause | None = None
         self._is_by_program = False
         self._probes: dict[W, float] = {}
         """The unfinished trial calls of this outage, each with the time at which it started."""
@@ -91,7 +91,7 @@ class Pauses(Generic[W]):
         self._is_by_program = False
         self._end_outage()
 
-    def hold(self, cause: Hold | None) -> None:
+    def hold(self, cause: HoldCause | None) -> None:
         """Pause the worker because its queue is paused, or may be; None ends this pause.
 
         Neither `resume` nor a successful call ends it.

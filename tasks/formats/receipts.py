@@ -7,10 +7,11 @@ A record for each receipt would cost a worker more than a short job does.
 """
 
 import re
-from typing import Final, Literal, NamedTuple, get_args
+from typing import Final, NamedTuple, get_args
 
-Outcome = Literal["done", "cancelled"]
-OUTCOMES: Final[tuple[Outcome, ...]] = get_args(Outcome)
+from ...protocol.envelope import JobOutcome
+
+OUTCOMES: Final[tuple[JobOutcome, ...]] = get_args(JobOutcome)
 
 _HEAD: Final = re.compile(rb"(done|cancelled) (\d{1,10}) (\d{1,14}) (\d{1,14}\.\d) ")
 
@@ -18,7 +19,7 @@ _HEAD: Final = re.compile(rb"(done|cancelled) (\d{1,10}) (\d{1,14}) (\d{1,14}\.\
 class Receipt(NamedTuple):
     """The note of how a job has ended, which a queue with `keep_done` stores for searches."""
 
-    outcome: Outcome
+    outcome: JobOutcome
     attempt: int
     time_ms: int
     duration_ms: float
@@ -26,7 +27,7 @@ class Receipt(NamedTuple):
 
 
 def receipt_line(
-    outcome: Outcome, attempt: int, time_ms: int, duration_ms: float, envelope: bytes
+    outcome: JobOutcome, attempt: int, time_ms: int, duration_ms: float, envelope: bytes
 ) -> bytes:
     """Return the line, with its newline, that records how a job has ended.
 

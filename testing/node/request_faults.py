@@ -22,7 +22,7 @@ from ...broker.requests.context import Context
 from ...broker.requests.error_response import ERRORS_OF_ALL, error_response
 from ...broker.requests.exchange import Exchange
 from ...broker.requests.routes import APIS
-from ...broker.runtime.steps import Steps
+from ...broker.runtime.step_type import Steps
 from ...broker.share.request import Request as ShareRequest
 from ...protocol.api import api_name
 from ...protocol.api.fetch import FetchRequest, FetchResponse

@@ -31,7 +31,7 @@ from minikafka.broker.controller.brokers import (
     register_broker,
     unregister_broker,
 )
-from minikafka.broker.controller.command import CommandResult, Steps
+from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.elections import elect_leaders, elect_longest_logs
 from minikafka.broker.controller.faults import remove_faulty
 from minikafka.broker.controller.isr import alter_partition
@@ -41,6 +41,7 @@ from minikafka.broker.controller.reassignments import alter_reassignments
 from minikafka.broker.controller.topics import NewTopic, create_topic
 from minikafka.broker.metadata.image import Image, PartitionImage
 from minikafka.broker.metadata.records import BrokerState
+from minikafka.broker.runtime.step_type import Steps
 from minikafka.protocol.control import (
     AlterPartition,
     FaultyReplica,

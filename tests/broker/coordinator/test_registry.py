@@ -15,7 +15,7 @@ from minikafka.broker.coordinator.registry import (
 from minikafka.broker.coordinator.shard import Shard
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.requests.coordinators import Coordinators, OnUse
-from minikafka.broker.runtime.steps import Steps
+from minikafka.broker.runtime.step_type import Steps
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.errors import ErrorCode
