@@ -18,6 +18,7 @@ from typing import Final
 
 import click
 
+from ..hosting.system.first_process import leave_first_process
 from ..hosting.system.terminal import is_broken_pipe, prepare_streams
 from .failure import DONE, INTERRUPTED, Failure
 
@@ -178,10 +179,8 @@ def cli() -> None:
 
 def main(arguments: Sequence[str] | None = None, run_node: object = None) -> None:
     """Run the command line and exit with its status."""
-    if os.getpid() == 1 and "worker" in (arguments or sys.argv[1:])[:1]:
-        from ..tasks.service.first_process import fork_and_serve_as_init
-
-        fork_and_serve_as_init()
+    if "worker" in (arguments or sys.argv[1:])[:1]:
+        leave_first_process()
     prepare_streams()
     sys.exit(run(arguments, run_node))
 

@@ -27,6 +27,7 @@ from random import Random
 from types import TracebackType
 from typing import Final, get_args
 
+from ..hosting.system.signals import STOP_SIGNALS, wake_for_signals
 from ..protocol.acl_command import grant
 from ..protocol.topic_partition import TopicPartition as TopicPartition
 from .administration.remedy import Remedy, add_remedy, naming
@@ -37,7 +38,7 @@ from .errors import KafkaError as KafkaError
 from .lifecycle.exit_limit import limit_exit
 from .lifecycle.process_end import sigterm
 from .lifecycle.shared_start import SharedStart
-from .lifecycle.signals import STOP_SIGNALS, ending_action, handling_stop_signals
+from .lifecycle.signals import ending_action, handling_stop_signals
 from .network.retry_log import is_cluster_lost
 from .options.config import suggest_keywords
 from .producer import Producer
@@ -355,6 +356,7 @@ class Worker:
         `others` run beside this worker. When one of them ends, all stop.
         """
         workers = (self, *others)
+        wake_for_signals(asyncio.get_running_loop())
         with contextlib.ExitStack() as steps:
             if os.getpid() == 1:  # It would miss a SIGTERM while the worker starts.
                 sigterm.add(self, lambda _: True)

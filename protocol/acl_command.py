@@ -10,6 +10,8 @@ from collections.abc import Iterable, Sequence
 from .acls import EVERY_USER, WILDCARD, AclOperation, ResourceType
 
 MAX_NAME_CHARACTERS = 256
+_POWERSHELL_QUOTES = frozenset('"\u2018\u2019\u201a\u201b')
+"""In PowerShell, these can end an argument although it is in single quotes."""
 _WITH_OPTION = (ResourceType.TOPIC, ResourceType.GROUP, ResourceType.TRANSACTIONAL_ID)
 
 Grant = Sequence[str]
@@ -31,7 +33,7 @@ def grant(*flags: str, **options: str | Iterable[str] | None) -> Grant:
 def grant_command(principal: str, arguments: Grant) -> str | None:
     """Return the command that gives a principal a grant.
 
-    Returns None if a name is empty, too long or not printable, or would be taken for a wildcard.
+    Returns None if a name is empty, too long or not printable, or would not be taken literally.
     """
     if principal == EVERY_USER or not all(map(_is_safe, (principal, *arguments))):
         return None
@@ -57,4 +59,5 @@ def allow_command(
 def _is_safe(name: str) -> bool:
     # A command prints its error with single spaces, which would make two spaces another name.
     is_shown_unchanged = name.isprintable() and "  " not in name
-    return 0 < len(name) <= MAX_NAME_CHARACTERS and is_shown_unchanged and name != WILDCARD
+    is_literal = name != WILDCARD and _POWERSHELL_QUOTES.isdisjoint(name)
+    return 0 < len(name) <= MAX_NAME_CHARACTERS and is_shown_unchanged and is_literal

@@ -4,14 +4,13 @@ Errors are ValueErrors that name the file or option, and never quote its content
 """
 
 import codecs
-import contextlib
 import os
 import re
 import ssl
-import tempfile
 import textwrap
-from collections.abc import Generator
 from typing import Final
+
+from ..hosting.system.secret_file import secret_file
 
 MAX_FILE_BYTES: Final = 16 << 20
 _BLOCK: Final = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----", re.DOTALL)
@@ -82,7 +81,7 @@ def load_identity(
     if is_encrypted and not password:
         raise ValueError(f"the key in {source} is encrypted: set its password")
     try:
-        with _as_file(key + chain) as path:
+        with secret_file((key + chain).encode()) as path:  # `ssl` loads keys only from files.
             # Without a password, OpenSSL would ask for one at the terminal.
             context.load_cert_chain(path, password=password or "")
     except ssl.SSLError as error:
@@ -94,21 +93,3 @@ def load_identity(
         elif is_encrypted:
             problem = "the password of the key is wrong"
         raise ValueError(f"cannot load {source}: {problem}") from error
-
-
-@contextlib.contextmanager
-def _as_file(text: str) -> Generator[str]:
-    """Yield the path of a file with this text, since `ssl` loads keys only from files.
-
-    On Linux it is in memory. Elsewhere, only this user can read it, and only for a moment.
-    """
-    with contextlib.ExitStack() as stack:
-        if hasattr(os, "memfd_create") and os.path.isdir("/proc/self/fd"):
-            file = stack.enter_context(open(os.memfd_create("key"), "wb"))
-            path = f"/proc/self/fd/{file.fileno()}"
-        else:
-            file = stack.enter_context(tempfile.NamedTemporaryFile())
-            path = file.name
-        file.write(text.encode())
-        file.flush()
-        yield path

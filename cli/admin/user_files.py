@@ -57,7 +57,7 @@ class UserFiles:
             tempfile.TemporaryFile(dir=files.path).close()
             text = read_pem(source) if os.path.isfile(source) else self._options.get("ssl_cadata")
             if text and not self._is_of_nodes:
-                files.authority.write_text(blocks(text, "CERTIFICATE", "the truststore"))
+                files.authority.write_bytes(blocks(text, "CERTIFICATE", "the truststore").encode())
                 for each in new:
                     each.chmod(each.stat().st_mode | (0o055 if each.is_dir() else 0o044))
         except OSError as error:

@@ -17,6 +17,7 @@ from typing import Final
 from ...broker.config.options import ConfigError
 from ...broker.node.kafka_directory import refuse_kafka_directory
 from ...broker.raft.peers import ForeignDirectory
+from ...hosting.system.processes import current_user
 from ..node.kafka_properties import SAME_NAME
 
 DATA_DIR: Final = "bitnami/kafka/data"
@@ -91,7 +92,7 @@ def why_unusable(root: Path) -> str | None:
     except ForeignDirectory as error:
         return str(error)
     if not os.access(_existing_directories(root)[0], os.W_OK):
-        return f"user {os.getuid()} cannot write to it: change its owner, or use a new volume"
+        return f"user {current_user()} cannot write to it: change its owner, or use a new volume"
     return None
 
 

@@ -167,7 +167,7 @@ def _write_properties(root: Path, properties: Mapping[str, str]) -> Path:
         file = root / directory / usual.name
         with suppress(OSError):
             file.parent.mkdir(exist_ok=True)
-            file.with_name(health.TARGET_FILE).write_text("")  # The node has not started yet.
+            file.with_name(health.TARGET_FILE).write_bytes(b"")  # The node has not started yet.
             file.touch()
             with suppress(PermissionError):  # The file belongs to another user.
                 file.chmod(0o600)  # It may have passwords.

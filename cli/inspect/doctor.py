@@ -147,8 +147,9 @@ def machine_findings(data_dir: str) -> Iterator[Finding]:
     yield _data_directory(data_dir)
     yield from _files_of_root(data_dir)
     nearest = _nearest_directory(data_dir)
-    yield _disk_space(nearest)
-    yield _file_system(nearest)
+    if os.path.isdir(nearest):
+        yield _disk_space(nearest)
+        yield _file_system(nearest)
 
 
 def _versions() -> Finding:
@@ -208,6 +209,8 @@ def _data_directory(data_dir: str) -> Finding:
     check = "data directory"
     if not os.path.lexists(data_dir):
         nearest = _nearest_directory(data_dir)
+        if not os.path.isdir(nearest):
+            return bad(check, f"{data_dir} cannot be created: there is no drive {nearest}")
         if not os.access(nearest, os.W_OK | os.X_OK):
             return bad(check, f"{data_dir} cannot be created: no permission to write to {nearest}")
         return ok(check, f"{data_dir} will be created")
@@ -285,9 +288,9 @@ def file_system_of(directory: str) -> str | None:
 
 
 def _nearest_directory(path: str) -> str:
-    """Return the path, or its nearest parent, that is an existing directory."""
+    """Return the path, or its nearest parent, that is an existing directory, or else its drive."""
     path = os.path.abspath(path)
-    while not os.path.isdir(path):
+    while not os.path.isdir(path) and path != os.path.dirname(path):
         path = os.path.dirname(path)
     return path
 

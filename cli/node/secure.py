@@ -41,7 +41,7 @@ from ...broker.security.exposure import check_membership
 from ...broker.security.listeners import MECHANISMS
 from ...broker.security.users import is_accepted, read_name_and_password
 from ...hosting.system.sockets import interface_addresses
-from ...hosting.system.terminal import shell_quote
+from ...hosting.system.terminal import shell_export, shell_quote
 from ...transport.addresses import EVERY_INTERFACE, format_address
 from ..failure import Failure
 
@@ -157,6 +157,7 @@ class SecuredNode:
 def describe(settings: Mapping[str, str], files: SecurityDirectory) -> list[str]:
     """Return the lines with the settings of the usual clients; they never have the password."""
     properties = shell_quote(str(files.client_properties))
+    export = shell_export("MINIKAFKA_CLIENT_CONFIG", str(files.client_properties))
     java = shell_quote(str(files.java_properties))
     shown = {**settings, "sasl.password": "PASSWORD"}
     arguments = ", ".join(f"{name}={value!r}" for name, value in keywords(shown).items())
@@ -164,7 +165,7 @@ def describe(settings: Mapping[str, str], files: SecurityDirectory) -> list[str]
     return [
         f"TLS, passwords and ACLs are on. The super user is {settings['sasl.username']}; its "
         f"PASSWORD is in {files.client_properties}",
-        f"  minikafka        export MINIKAFKA_CLIENT_CONFIG={properties}",
+        f"  minikafka        {export}",
         f"  kcat             kcat -F {properties} -X sasl.mechanism=PLAIN",
         f"  Java             --command-config {java}",
         f"  confluent-kafka  {shown}",

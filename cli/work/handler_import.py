@@ -28,7 +28,7 @@ def import_handler(name: str) -> Handler | Queue | OutboxService[Any]:
 
     Raises click.UsageError for a wrong name, and Failure if the module raises an exception.
     """
-    module_name, _, path = name.partition(":")
+    module_name, _, path = name.replace(os.sep, "/").partition(":")
     if module_name.endswith(".py") or "/" in module_name:
         module_name = module_name.removesuffix(".py").strip("./").replace("/", ".")
         raise click.UsageError(f"name a module, not a file: {module_name}:{path or 'FUNCTION'}")

@@ -14,6 +14,7 @@ import sys
 import threading
 from typing import Final
 
+from ...hosting.system.signals import CAN_SEND_SIGNALS, SIGURG, signal_thread
 from .threads import start_thread
 
 MIN_WAIT_S: Final = 5.0
@@ -31,13 +32,13 @@ def limit_exit(limit_s: float) -> None:
     from concurrent.futures import ThreadPoolExecutor  # This import fails after the main thread.
 
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor())
-    if sys.platform == "win32":
+    if not CAN_SEND_SIGNALS:
         return
-    handler = signal.getsignal(signal.SIGURG)  # Hardly any program uses this signal.
+    handler = signal.getsignal(SIGURG)  # Hardly any program uses this signal.
     if isinstance(handler, _ExitLimit):
         handler.limit_s = limit_s
     elif handler is signal.SIG_DFL:
-        signal.signal(signal.SIGURG, _ExitLimit(limit_s))
+        signal.signal(SIGURG, _ExitLimit(limit_s))
 
 
 class _ExitLimit:
@@ -70,4 +71,4 @@ class _ExitLimit:
                 child.kill()
         self._is_over = True
         while not self._is_past_threads.wait(REPEAT_S):
-            signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGURG)
+            signal_thread(threading.main_thread().ident or 0, SIGURG)

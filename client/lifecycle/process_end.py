@@ -12,7 +12,6 @@ import contextlib
 import dis
 import inspect
 import logging
-import os
 import signal
 import sys
 import threading
@@ -20,6 +19,7 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from typing import Any, Final, TypeAlias
 
+from ...hosting.system.processes import register_at_fork
 from .lifetime import END_S
 from .signals import OwnHandler, end_by
 from .threads import are_threads_green, start_thread
@@ -82,8 +82,7 @@ class SigtermHandler:
         self._deliveries: dict[object, Future[None]] = {}
         """The users of the main thread's loop for which a signal waits."""
         self._handler = OwnHandler(self._on_signal)
-        if hasattr(os, "register_at_fork"):
-            os.register_at_fork(after_in_child=self._forget)
+        register_at_fork(after_in_child=self._forget)
 
     def add(self, user: object, end: End) -> None:
         """Call `end` after the signal; only the main thread can set the handler for that."""

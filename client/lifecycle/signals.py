@@ -13,8 +13,10 @@ import threading
 from collections.abc import Callable, Generator
 from typing import Final, NamedTuple, NoReturn
 
+from ...hosting.system.processes import register_at_fork
+from ...hosting.system.signals import STOP_SIGNALS, block_signals, unblock_signals
+
 _DEFAULTS: Final = {signal.SIGINT: signal.default_int_handler, signal.SIGTERM: signal.SIG_DFL}
-STOP_SIGNALS: Final = tuple(_DEFAULTS)
 
 
 class OwnHandler(NamedTuple):
@@ -49,7 +51,7 @@ def end_by(number: int) -> NoReturn:
     os._exit(128 + number)  # The first process of a container survives the signal.
 
 
-_blocked: Final[dict[int, set[signal.Signals]]] = {}
+_blocked: Final[dict[int, set[int]]] = {}
 """The signals that each forking thread has to unblock."""
 
 
@@ -59,13 +61,12 @@ def _own_signals() -> set[signal.Signals]:
 
 def _block() -> None:
     if numbers := _own_signals():
-        earlier = signal.pthread_sigmask(signal.SIG_BLOCK, numbers)
-        _blocked[threading.get_ident()] = numbers.difference(earlier)
+        _blocked[threading.get_ident()] = block_signals(numbers)
 
 
 def _unblock() -> None:
     if numbers := _blocked.pop(threading.get_ident(), None):
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, numbers)
+        unblock_signals(numbers)
 
 
 def _reset() -> None:
@@ -74,5 +75,4 @@ def _reset() -> None:
     _unblock()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_block, after_in_parent=_unblock, after_in_child=_reset)
+register_at_fork(before=_block, after_in_parent=_unblock, after_in_child=_reset)

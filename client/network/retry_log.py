@@ -6,12 +6,12 @@ their bootstrap servers and brokers.
 """
 
 import logging
-import os
 import threading
 from collections.abc import Callable, Iterable
 from typing import Final
 from weakref import WeakSet
 
+from ...hosting.system.processes import register_at_fork
 from ...protocol.errors import KafkaError
 from ..options.config import parse_servers
 from .retry_warnings import RetryWarnings, is_unavailability
@@ -116,8 +116,8 @@ def is_cluster_lost(servers: str | list[str]) -> bool:
 
 
 _PROCESS: Final = _Process()
-if hasattr(os, "register_at_fork"):  # A child lacks the clients and threads of its parent.
-    os.register_at_fork(after_in_child=_PROCESS.reset)
+# A child lacks the clients and threads of its parent.
+register_at_fork(after_in_child=_PROCESS.reset)
 
 
 def _process() -> _Process:

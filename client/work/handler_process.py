@@ -29,7 +29,6 @@ import multiprocessing
 import os
 import pickle
 import signal
-import sys
 import threading
 from multiprocessing.connection import Connection, Pipe, wait
 from multiprocessing.context import SpawnProcess
@@ -37,7 +36,9 @@ from multiprocessing.process import BaseProcess
 from multiprocessing.util import Finalize
 from typing import Final, cast
 
-from ..lifecycle.signals import STOP_SIGNALS, OwnHandler
+from ...hosting.system.processes import CAN_FORK, kill_group_of, lead_group, register_at_fork
+from ...hosting.system.signals import STOP_SIGNALS
+from ..lifecycle.signals import OwnHandler
 from ..record import ConsumerRecord
 from .calls import HANDLER_THREADS, Ask, HandlerCall
 from .failure_report import FailureReport, drop_frames, report_of
@@ -101,9 +102,8 @@ def require_picklable(handler: Handler) -> None:
 def _kill_group(process: BaseProcess) -> None:
     """Kill a child, and the processes that its handler has started."""
     process.kill()  # It may not have its own group yet.
-    if sys.platform != "win32" and process.pid is not None:
-        with contextlib.suppress(ProcessLookupError, PermissionError):  # All have exited.
-            os.killpg(process.pid, signal.SIGKILL)
+    if process.pid is not None:
+        kill_group_of(process.pid)
 
 
 class HandlerProcess:
@@ -294,8 +294,7 @@ def _serve(connection: Connection, handler: Handler, needs_results: bool) -> Non
     # then the handler could not terminate them.
     for number in STOP_SIGNALS:
         signal.signal(number, OwnHandler(_ignore))
-    if sys.platform != "win32":
-        _lead_group(connection)
+    _lead_group(connection)
     HANDLER_THREADS.add(threading.current_thread())
     with connection, contextlib.closing(HandlerCall(handler)) as call:
         connection.send(None)
@@ -326,11 +325,11 @@ def _lead_group(connection: Connection) -> None:
     def end_with_parent() -> None:
         if (parent := multiprocessing.parent_process()) is not None:
             parent.join()
-            os.killpg(0, signal.SIGKILL)
+            kill_group_of(os.getpid())
 
-    with contextlib.suppress(PermissionError):  # The handler's module has started a group.
-        os.setsid()
+    lead_group()
     threading.Thread(target=end_with_parent, daemon=True).start()
     # If the handler's processes kept the pipe open, the parent would not notice a crash.
-    os.set_inheritable(connection.fileno(), False)
-    os.register_at_fork(after_in_child=connection.close)
+    if CAN_FORK:  # Otherwise none inherits it.
+        os.set_inheritable(connection.fileno(), False)
+        register_at_fork(after_in_child=connection.close)

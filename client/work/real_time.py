@@ -4,19 +4,9 @@ freezegun replaces `time.monotonic` and `time.perf_counter`, so a limit that is 
 never passes. Neither it nor time-machine changes the system's monotonic clock.
 """
 
-import sys
 import threading
-import time
-from collections.abc import Callable
-from functools import partial
-from typing import Final
 
-monotonic_s: Final[Callable[[], float]] = (
-    time.perf_counter
-    if sys.platform == "win32"
-    else partial(time.clock_gettime, time.CLOCK_MONOTONIC)
-)
-"""Returns the seconds since an arbitrary start."""
+from ...hosting.system.clock import monotonic_s as monotonic_s
 
 
 def block_for(duration_s: float) -> None:

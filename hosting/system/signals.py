@@ -8,49 +8,58 @@ import sys
 
 if sys.platform == "win32":
     from .windows.signals import (
+        CAN_SEND_SIGNALS,
         END_SIGNALS,
         KEYBOARD_SIGNALS,
         SIGCONT,
         SIGKILL,
         SIGSTOP,
+        SIGURG,
         STOP_SIGNALS,
         USER_SIGNALS,
         block_signals,
         gets_keyboard_signals,
         on_signal,
         raising_after,
+        signal_thread,
         unblock_signals,
         wake_for_signals,
     )
 else:
     from .posix.signals import (
+        CAN_SEND_SIGNALS,
         END_SIGNALS,
         KEYBOARD_SIGNALS,
         SIGCONT,
         SIGKILL,
         SIGSTOP,
+        SIGURG,
         STOP_SIGNALS,
         USER_SIGNALS,
         block_signals,
         gets_keyboard_signals,
         on_signal,
         raising_after,
+        signal_thread,
         unblock_signals,
         wake_for_signals,
     )
 
 __all__ = [
+    "CAN_SEND_SIGNALS",
     "END_SIGNALS",
     "KEYBOARD_SIGNALS",
     "SIGCONT",
     "SIGKILL",
     "SIGSTOP",
+    "SIGURG",
     "STOP_SIGNALS",
     "USER_SIGNALS",
     "block_signals",
     "gets_keyboard_signals",
     "on_signal",
     "raising_after",
+    "signal_thread",
     "unblock_signals",
     "wake_for_signals",
 ]

@@ -8,5 +8,4 @@ serving        runs workers until a signal
 logs           sets up logging, unless the application does
 metrics        the pages of --metrics
 reloading      restarts the command when its source code changes
-first_process  does the job of `init` in a container
 """

@@ -14,8 +14,8 @@ import threading
 from collections.abc import Iterator
 from typing import Final
 
-from ...client.lifecycle.signals import STOP_SIGNALS
 from ...hosting.installation import how_to_install
+from ...hosting.system.signals import CAN_SEND_SIGNALS, STOP_SIGNALS
 from .options import ServiceFailed
 
 PIPE_VARIABLE: Final = "_MINIKAFKA_RELOAD_PIPE"
@@ -27,6 +27,8 @@ def continue_in_child() -> None:
 
     The parent exits after SIGTERM or Ctrl-C, or raises ServiceFailed.
     """
+    if not CAN_SEND_SIGNALS:
+        raise ServiceFailed("--reload does not work on Windows: restart the worker yourself")
     if (pipe := os.environ.pop(PIPE_VARIABLE, None)) is None:
         sys.exit(_Reloader().run())
     threading.Thread(target=_stop_with_parent, args=[int(pipe)], daemon=True).start()

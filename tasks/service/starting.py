@@ -12,6 +12,7 @@ from ...client.options.config_file import group_protocol_in
 from ...client.work.calls import LoadedByChild
 from ...client.work.handler import Handler, may_be_async
 from ...client.work.runners import Concurrency, Processes
+from ...hosting.system.terminal import prepare_streams
 from ..cluster import Overrides, QueueCluster
 from ..outbox.service import OutboxService
 from ..queue import Queue
@@ -38,6 +39,7 @@ def using_cluster(options: ServiceOptions) -> Generator[None]:
 
 def importing(options: ServiceOptions) -> contextlib.AbstractContextManager[None]:
     """Set up the output of this process, around a `with` block that imports the application."""
+    prepare_streams()
     stdout = cast("object", sys.stdout)
     if isinstance(stdout, io.TextIOWrapper):
         stdout.reconfigure(line_buffering=True)  # `print` reaches the log of a service at once.

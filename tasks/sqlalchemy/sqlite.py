@@ -9,6 +9,8 @@ from typing import Any, Final
 import sqlalchemy as sa
 from sqlalchemy import event
 
+from ...hosting.system.processes import register_at_fork
+
 FORK_WAIT_S: Final = 2.0
 
 _locks: Final[dict[int, threading.RLock]] = {}
@@ -74,7 +76,4 @@ def _after_fork() -> None:
         _lock().release()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(
-        before=lambda: _lock().acquire(timeout=FORK_WAIT_S), after_in_parent=_after_fork
-    )
+register_at_fork(before=lambda: _lock().acquire(timeout=FORK_WAIT_S), after_in_parent=_after_fork)

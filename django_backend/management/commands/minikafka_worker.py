@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import os
 import sys
 from functools import partial
 from typing import Any, Final
@@ -14,9 +13,9 @@ from django.db import connections
 from ....client.errors import AuthenticationFailed, CannotConnect, KafkaError, WrongSecurityProtocol
 from ....client.work.service import HANDLERS, STOP_TIMEOUT_S
 from ....hosting.printable import printable
+from ....hosting.system.first_process import leave_first_process
 from ....hosting.system.sockets import new_loop
 from ....tasks.cluster import ClusterOptions
-from ....tasks.service.first_process import fork_and_serve_as_init
 from ....tasks.service.logs import FORMATS, LEVELS
 from ....tasks.service.options import (
     MAX_TIMEOUT_S,
@@ -90,8 +89,7 @@ class Command(BaseCommand):
         alias, options = given["backend"], _service_options(given)
         queues = _chosen_queues(alias, given["queue"])
         connections.close_all()  # Those of the checks; this thread runs no job.
-        if os.getpid() == 1:
-            fork_and_serve_as_init()
+        leave_first_process()
         with using_cluster(options):
             with importing(options):
                 for queue in queues.values():

@@ -1,1 +1,1 @@
-"""Linux and macOS: files, processes, signals, sockets and the terminal."""
+"""Linux and macOS: clock, files, first_process, processes, signals, sockets and terminal."""

@@ -38,8 +38,7 @@ class ChildProcess(subprocess.Popen[Any]):
 
     def kill_group(self) -> None:
         """Kill the process and its descendants."""
-        with contextlib.suppress(ProcessLookupError, PermissionError):  # macOS refuses for zombies.
-            os.killpg(self.pid, signal.SIGKILL)
+        kill_group_of(self.pid)
 
 
 def open_shared_socket(text: str) -> socket.socket:
@@ -86,3 +85,20 @@ def trim_heap() -> None:
     trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
     if trim is not None:
         trim(0)
+
+
+def lead_group() -> None:
+    """Put this process and its future descendants into a group, which Ctrl-C does not reach."""
+    with contextlib.suppress(PermissionError):  # It leads a group already.
+        os.setsid()
+
+
+def kill_group_of(pid: int) -> None:
+    """Kill the group of this process, or of one that was killed, after its `lead_group`."""
+    with contextlib.suppress(ProcessLookupError, PermissionError):  # macOS refuses for zombies.
+        os.killpg(pid, signal.SIGKILL)
+
+
+def current_user() -> str:
+    """Return the user of this process, for a message. In a container, it may have no name."""
+    return str(os.getuid())

@@ -11,6 +11,9 @@ import signal
 from collections.abc import Callable, Generator, Iterable
 from typing import Final
 
+CAN_SEND_SIGNALS: bool = True
+"""Whether a signal can be sent to any other process or thread."""
+SIGURG: Final = signal.SIGURG
 SIGKILL: Final = signal.SIGKILL
 SIGSTOP: Final = signal.SIGSTOP
 SIGCONT: Final = signal.SIGCONT
@@ -67,3 +70,8 @@ def raising_after(limit_s: float, error: type[BaseException]) -> Generator[None]
         stack.callback(signal.setitimer, signal.ITIMER_REAL, 0)
         signal.setitimer(signal.ITIMER_REAL, limit_s)
         yield
+
+
+def signal_thread(thread_id: int, number: int) -> None:
+    """Send a signal to a thread of this process, which interrupts its wait for a lock."""
+    signal.pthread_kill(thread_id, number)

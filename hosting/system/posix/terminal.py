@@ -102,3 +102,8 @@ def shell_quote(argument: str) -> str:
 def shell_join(command: Iterable[str]) -> str:
     """Return a program and its arguments as the user must type them into the shell."""
     return " ".join(map(shell_quote, command))
+
+
+def shell_export(name: str, value: str) -> str:
+    """Return the shell's command that sets an environment variable."""
+    return f"export {name}={shell_quote(value)}"

@@ -1,1 +1,1 @@
-"""Windows: files, processes, signals, sockets and the terminal."""
+"""Windows: clock, files, loops, processes, signals, sockets and terminal."""

@@ -15,9 +15,10 @@ import math
 import selectors
 import socket
 import struct
-import time
 from collections.abc import Collection
 from typing import Any, Final
+
+from .clock import monotonic_s
 
 winsock: Final = ctypes.WinDLL("ws2_32", use_last_error=True)
 
@@ -29,15 +30,13 @@ _ERROR_NETNAME_DELETED: Final = 64
 class _Loop(asyncio.BaseEventLoop):
     """The corrections that both loops need."""
 
-    _clock = time.perf_counter  # Here, freezegun does not replace it.
-
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._clock_resolution = 1e-6  # asyncio runs timers early by up to this time.
 
     def time(self) -> float:
         """Return the time in seconds; before Python 3.13, the usual clock has steps of 15.6 ms."""
-        return _Loop._clock()
+        return monotonic_s()
 
     async def sock_connect(self, sock: socket.socket, address: Any) -> None:
         """Connect; fail at once if a local port is closed, which Windows would retry for 2 s."""

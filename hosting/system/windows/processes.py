@@ -28,6 +28,7 @@ OWN_GROUP: Final[Mapping[str, Any]] = {"creationflags": subprocess.CREATE_NEW_PR
 OWN_SESSION: Final = OWN_GROUP
 OUT_OF_TIME: Final = 1460  # ERROR_TIMEOUT
 
+_CURRENT_PROCESS: Final = HANDLE(-1)
 _KILLED: Final = 128 + SIGKILL
 _UNHANDLED_SIGNAL: Final = 3
 """The status with which the C library exits at a signal that has no handler."""
@@ -63,13 +64,13 @@ class _JobLimits(ctypes.Structure):
 class _Job:
     """A process and its descendants, which do not outlive this object."""
 
-    def __init__(self, process: subprocess.Popen[Any]) -> None:
+    def __init__(self, process: HANDLE) -> None:
         self._handle = HANDLE(_kernel32.CreateJobObjectW(None, None))
         # At exit, the program may still want to stop its children cleanly.
         weakref.finalize(self, _kernel32.CloseHandle, self._handle).atexit = False
         self._set_flags(_KILL_ON_JOB_CLOSE | _BREAKAWAY_OK)
         # This fails if the process has exited, or in a sandbox. It then runs without a job.
-        _kernel32.AssignProcessToJobObject(self._handle, _handle_of(process))
+        _kernel32.AssignProcessToJobObject(self._handle, process)
 
     def kill(self) -> None:
         _kernel32.TerminateJobObject(self._handle, _KILLED)
@@ -83,6 +84,9 @@ class _Job:
         _kernel32.SetInformationJobObject(
             self._handle, _EXTENDED_LIMIT_INFORMATION, ctypes.byref(limits), ctypes.sizeof(limits)
         )
+
+
+_own_jobs: Final[list[_Job]] = []
 
 
 def _handle_of(process: Any) -> HANDLE:
@@ -102,7 +106,7 @@ class ChildProcess(subprocess.Popen[Any]):
             variables = options.get("env") or os.environ
             options["env"] = {**variables, "__PYVENV_LAUNCHER__": sys.executable}
         super().__init__([python, *arguments], **OWN_GROUP, **options)
-        self._job = _Job(self)
+        self._job = _Job(_handle_of(self))
         self._is_suspended = False
         self._statuses = {_KILLED: -SIGKILL}
         self.shared_sockets = [each.share(self.pid).hex() for each in sockets]
@@ -166,7 +170,7 @@ def running_command(
     # `Popen` would not find npm.cmd, and would prefer the Python outside a virtual environment.
     program = os.path.abspath(shutil.which(command[0]) or command[0])
     process = subprocess.Popen([program, *command[1:]], env=environment)
-    job = _Job(process)
+    job = _Job(_handle_of(process))
     yield process
     job.release()  # A build tool may have started a daemon.
 
@@ -198,3 +202,20 @@ def claim_directory(path: os.PathLike[str]) -> int:
 
 def trim_heap() -> None:
     """Do nothing: Windows' heap returns freed memory by itself."""
+
+
+def lead_group() -> None:
+    """Let the future descendants of this process ignore Ctrl-C, and end when it ends."""
+    _kernel32.SetConsoleCtrlHandler(None, True)
+    _own_jobs.append(_Job(_CURRENT_PROCESS))
+
+
+def kill_group_of(pid: int) -> None:
+    """Kill this process if it is meant. The group of another one has ended with it."""
+    if pid == os.getpid():
+        os._exit(_KILLED)
+
+
+def current_user() -> str:
+    """Return the name of the user."""
+    return os.getlogin()

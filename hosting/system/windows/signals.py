@@ -12,6 +12,8 @@ from collections.abc import Callable, Generator, Iterable
 from types import FrameType
 from typing import Final
 
+CAN_SEND_SIGNALS: bool = False
+SIGURG: Final = 23  # Unusable without CAN_SEND_SIGNALS.
 # Windows lacks these three. They have Linux's numbers, and only `ChildProcess` understands them.
 SIGKILL: Final = 9
 SIGSTOP: Final = 19
@@ -82,3 +84,7 @@ def raising_after(limit_s: float, error: type[BaseException]) -> Generator[None]
         stack.callback(timer.join)
         stack.callback(timer.cancel)
         yield
+
+
+def signal_thread(thread_id: int, number: int) -> None:
+    """Do nothing: no signal interrupts the wait for a lock."""

@@ -76,10 +76,10 @@ def closed_peers(descriptors: Iterable[int]) -> list[int]:
 
 
 def send_vector(descriptor: int, chunks: Sequence[bytes | bytearray | memoryview]) -> int:
-    """Raise NotImplementedError: this needs SOCKETS_ARE_FILES."""
-    raise NotImplementedError
+    """Raise OSError: this needs SOCKETS_ARE_FILES."""
+    raise OSError("a socket is not a file on Windows")
 
 
 def send_file(descriptor: int, file: int, position: int, size: int) -> int:
-    """Raise NotImplementedError: this needs SOCKETS_ARE_FILES."""
-    raise NotImplementedError
+    """Raise OSError: this needs SOCKETS_ARE_FILES."""
+    raise OSError("a socket is not a file on Windows")

@@ -113,15 +113,22 @@ def is_broken_pipe(error: OSError) -> bool:
 
 def shell_quote(argument: str) -> str:
     """Return an argument as the user must type it into PowerShell."""
-    if _PLAIN_ARGUMENT.fullmatch(argument):
-        return argument
-    return "'" + _SINGLE_QUOTE.sub(r"\g<0>\g<0>", argument) + "'"
+    return argument if _PLAIN_ARGUMENT.fullmatch(argument) else _in_quotes(argument)
 
 
 def shell_join(command: Iterable[str]) -> str:
     """Return a program and its arguments for PowerShell, which runs a quoted name only after &."""
     line = " ".join(map(shell_quote, command))
     return f"& {line}" if line.startswith("'") else line
+
+
+def shell_export(name: str, value: str) -> str:
+    """Return PowerShell's command that sets an environment variable."""
+    return f"$env:{name} = {_in_quotes(value)}"
+
+
+def _in_quotes(text: str) -> str:
+    return "'" + _SINGLE_QUOTE.sub(r"\g<0>\g<0>", text) + "'"
 
 
 def _handle(descriptor: int) -> ctypes.c_void_p:

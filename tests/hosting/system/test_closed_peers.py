@@ -10,6 +10,8 @@ import pytest
 
 from minikafka.hosting.system.sockets import closed_peers
 
+from ...support.waiting import block_until
+
 
 @pytest.fixture
 def ends() -> Iterator[tuple[socket.socket, socket.socket]]:
@@ -26,6 +28,7 @@ def test_an_open_connection_is_not_reported(ends):
     assert closed_peers([ends[0].fileno()]) == []
 
 
+@pytest.mark.posix
 def test_macos_watches_for_the_end_of_a_connection(monkeypatch):
     """Without any event, `poll` would report nothing there."""
     watched = []
@@ -51,7 +54,4 @@ def test_a_closed_connection_is_reported(ends, way):
             socket.SOL_SOCKET, socket.SO_LINGER, at_once if way == "reset" else bytes(8)
         )
         peer.close()
-    arrival = select.poll()
-    arrival.register(ours, getattr(select, "POLLRDHUP", select.POLLHUP))
-    assert arrival.poll(60_000)
-    assert closed_peers([ours.fileno()]) == [ours.fileno()]
+    block_until(lambda: closed_peers([ours.fileno()]) == [ours.fileno()])

@@ -7,6 +7,10 @@ for. So it runs in a child, as an ordinary process.
 This module imports nothing large, because a signal before its call is lost.
 """
 
+import sys
+
+assert sys.platform != "win32"
+
 import contextlib
 import os
 import signal
