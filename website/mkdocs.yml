@@ -129,6 +129,7 @@ nav:
           - Schema Registry: registry.md
           - Checking histories: history.md
           - How clients behave when brokers fail: client-behaviour.md
+          - Windows, macOS and WSL: systems.md
           - Compatibility: compatibility.md
           - Performance: performance.md
           - Changes: changes.md

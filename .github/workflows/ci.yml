@@ -25,18 +25,16 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
+      - name: Allow user namespaces, in which Wine runs
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/run
 
-  # The oldest and the newest Python on both systems. `run` has the oldest on Linux.
-  quick:
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - { os: ubuntu-24.04, python: "3.15" }
-          - { os: macos-latest, python: "3.11" }
-          - { os: macos-latest, python: "3.15" }
-    runs-on: ${{ matrix.os }}
+  # `run` has the oldest Python, and thus the oldest Django. Here pip installs the newest Django.
+  newest:
+    runs-on: ubuntu-24.04
     timeout-minutes: 40
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -44,6 +42,9 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
         with:
-          python-version: ${{ matrix.python }}
+          python-version: "3.15"
       - run: make test-quick
-      - run: make dist # unlike the quick tests, this starts real processes
+      - run: .ci/programs install postgres mariadbd pgbouncer
+      - run: .venv/bin/pytest --long tests/django_backend
+      - run: .venv/bin/pytest tests/tasks/outbox tests/hosting/system
+      - run: make dist

@@ -24,6 +24,9 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml # zizmor: ignore[self-repository] actionlint refuses "$/"
 
+  long:
+    uses: ./.github/workflows/long.yml # zizmor: ignore[self-repository] as above
+
   packages:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
@@ -101,7 +104,7 @@ jobs:
           retention-days: 7 # a job that publishes may be repeated
 
   publish-packages:
-    needs: [ci, packages, image, site]
+    needs: [ci, long, packages, image, site]
     runs-on: ubuntu-24.04
     environment: pypi
     permissions:
@@ -114,7 +117,7 @@ jobs:
       - uses: pypa/gh-action-pypi-publish@dc37677b2e1c63e2034f94d8a5b11f265b73ba33 # v1.14.2
 
   publish-image:
-    needs: [ci, packages, image, site]
+    needs: [ci, long, packages, image, site]
     runs-on: ubuntu-24.04
     permissions:
       contents: read # the tags
@@ -152,7 +155,7 @@ jobs:
           docker buildx imagetools create --tag "$image:latest" --tag "$image:8.0.0" "$image:${GITHUB_REF_NAME#v}"
 
   publish-site:
-    needs: [ci, packages, image, site]
+    needs: [ci, long, packages, image, site]
     runs-on: ubuntu-24.04
     environment:
       name: github-pages

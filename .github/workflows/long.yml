@@ -1,0 +1,50 @@
+# The long tier of the tests, and the programs of `make ecosystem`.
+name: Long tests
+
+on:
+  schedule:
+    - cron: "17 3 * * 1" # on Mondays
+  workflow_dispatch:
+  workflow_call: # release.yml
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    name: ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # Each of these folders of tests/ has a job, and `rest` runs everything else.
+        part: &folders [broker, chaos, cli, client, compat, damage, ecosystem, kafka, queue_sim, sim, stored, tasks]
+        include:
+          - part: rest
+            ignored: *folders
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0 # tests run earlier versions
+          persist-credentials: false
+      - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
+        with:
+          python-version: "3.11"
+      - uses: actions/setup-java@be666c2fcd27ec809703dec50e508c2fdc7f6654 # v5.2.0
+        with:
+          distribution: temurin
+          java-version: "17"
+      - name: Allow user namespaces, without which some tests are skipped
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/programs install
+      - name: Run the tests
+        env:
+          PART: ${{ matrix.part }}
+          IGNORED: --ignore=tests/${{ join(matrix.ignored, ' --ignore=tests/') }}
+        run: |
+          case $PART in
+            ecosystem) make ecosystem ;;
+            rest) make test-long ARGS="$IGNORED" ;;
+            *) make test-long ARGS="tests/$PART" ;;
+          esac
