@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from .acls import EVERY_USER, WILDCARD, AclOperation, ResourceType
 
 MAX_NAME_CHARACTERS = 256
-_POWERSHELL_QUOTES = frozenset('"\u2018\u2019\u201a\u201b')
+_POWERSHELL_QUOTES = frozenset("\u2018\u2019\u201a\u201b")
 """In PowerShell, these can end an argument although it is in single quotes."""
 _WITH_OPTION = (ResourceType.TOPIC, ResourceType.GROUP, ResourceType.TRANSACTIONAL_ID)
 

@@ -143,7 +143,14 @@ def test_the_command_of_a_denial_allows_exactly_that(
 
 @pytest.mark.parametrize(
     ("principal", "name"),
-    [("User:*", "g"), ("User:a", "*"), ("User:a", ""), ("User:a\n", "g"), ("User:a", "g" * 257)],
+    [
+        ("User:*", "g"),
+        ("User:a", "*"),
+        ("User:a", ""),
+        ("User:a\n", "g"),
+        ("User:a", "g" * 257),
+        ("User:a", "g\u2019; ls"),
+    ],
 )
 def test_there_is_no_command_that_would_allow_more_or_spoil_the_log(principal, name) -> None:
     assert allow_command(principal, AclOperation.READ, ResourceType.GROUP, name) is None
