@@ -6,6 +6,7 @@ in `windows`. This package imports nothing else of minikafka, so every layer may
 clock          a monotonic clock that tests cannot freeze
 files          opens, flushes, locks, renames and deletes files
 first_process  does the job of `init` in a container
+measurements   the machine's load and a program's flushes, for the course
 processes      starts, pauses, limits and ends processes
 secret_file    a temporary file for a key
 signals        Ctrl-C, and the other requests to stop

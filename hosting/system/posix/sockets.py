@@ -10,6 +10,7 @@ import fcntl
 import os
 import resource
 import select
+import selectors
 import socket
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -23,6 +24,7 @@ MACOS_DESCRIPTORS = 10_240
 _IS_MACOS = sys.platform == "darwin"
 _SIOCGIFADDR = 0xC0206921 if _IS_MACOS else 0x8915
 
+Selector = selectors.DefaultSelector
 SelectorLoop = asyncio.SelectorEventLoop
 
 

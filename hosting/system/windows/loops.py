@@ -49,7 +49,7 @@ class _Loop(asyncio.BaseEventLoop):
         await super().sock_connect(sock, address)
 
 
-class _Selector(selectors.SelectSelector):
+class Selector(selectors.SelectSelector):
     """Calls Winsock's `select`, which takes any number of sockets; Python's takes only 512."""
 
     def _select(
@@ -71,7 +71,7 @@ class SelectorLoop(_Loop, asyncio.SelectorEventLoop):
     """A selector loop without a limit of sockets."""
 
     def __init__(self, selector: selectors.BaseSelector | None = None) -> None:
-        super().__init__(selector or _Selector())
+        super().__init__(selector or Selector())
 
 
 class _Proactor(asyncio.IocpProactor):

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from .loops import ProactorLoop, winsock
+from .loops import Selector as Selector
 from .loops import SelectorLoop as SelectorLoop
 
 SOCKETS_ARE_FILES: bool = False
