@@ -36,6 +36,7 @@ from .results import (
     pictures_option,
     print_written,
     require_matplotlib,
+    require_precise_timers,
     results_option,
     run_lab,
     scale_option,
@@ -149,6 +150,7 @@ def load_levelling(
     jmeter: str | None = options["jmeter"]
     if jmeter is not None and shutil.which(jmeter) is None:
         raise click.UsageError(f"{jmeter!r} is not a program: give --jmeter the path of bin/jmeter")
+    require_precise_timers()
     require_matplotlib(draws)
     machine = describe_machine()
     options["seconds"] *= scale

@@ -13,6 +13,7 @@ from typing import Any, Final, TypeVar
 import click
 
 from ...hosting.installation import how_to_install
+from ...hosting.system.measurements import CAN_MEASURE_LATENCY, load_average
 from ...tutorials.labs import pictures
 from ...tutorials.labs.child import ChildFailed
 from .. import command
@@ -47,6 +48,12 @@ scale_option: Final = click.option(
 )
 
 
+def require_precise_timers() -> None:
+    """Raise Failure on a system that would distort a comparison of latencies."""
+    if not CAN_MEASURE_LATENCY:
+        raise Failure("this lab needs more precise timers than Windows has; run it in WSL")
+
+
 def require_matplotlib(draws: bool) -> None:
     """Raise Failure before the run, not after it, if pictures cannot be drawn."""
     if draws and not pictures.can_draw():
@@ -71,8 +78,8 @@ def scratch_directory() -> Generator[Path]:
 
 def describe_machine() -> dict[str, Any]:
     """Describe this machine for the results, and warn if other programs use it."""
-    load, processors = os.getloadavg()[0], os.cpu_count() or 1
-    if load > BUSY_SHARE * processors:
+    load, processors = load_average(), os.cpu_count() or 1
+    if load is not None and load > BUSY_SHARE * processors:
         click.echo(
             f"This machine is busy (load average {load:.1f} on {processors} processors): other "
             "programs will influence the results.",
@@ -91,7 +98,7 @@ def write_json(stem: Path, content: dict[str, Any]) -> None:
     """Write the results to a JSON file, and print its name."""
     file = stem.with_suffix(".json")
     file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_text(json.dumps(content, indent=1) + "\n")
+    file.write_text(json.dumps(content, indent=1) + "\n", encoding="utf-8")
     print_written([file])
 
 

@@ -25,6 +25,7 @@ from .results import (
     pictures_option,
     print_written,
     require_matplotlib,
+    require_precise_timers,
     results_option,
     run_lab,
     scale_option,
@@ -100,6 +101,7 @@ def workers(
       minikafka lab workers --scale 0.04 --repeat 3
       minikafka lab workers --work waiting --no-sweep
     """
+    require_precise_timers()
     require_matplotlib(draws)
     statuses: list[int] = []
     if wants_matrix:
@@ -141,6 +143,7 @@ def outputs(records: int, repeat: int, results: Path, draws: bool) -> int:
       minikafka lab outputs
       minikafka lab outputs --records 100 --repeat 3
     """
+    require_precise_timers()
     require_matplotlib(draws)
     trials = output_trials(records) * repeat
     return _measure("outputs", trials, lessons.workers, draws and pictures.draw_workers, results)

@@ -29,6 +29,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Final
 
+from ...hosting.system.sockets import Selector
 from . import child
 from .outcomes import ANSWERED, FAILED, REFUSED, TIMED_OUT, Outcomes
 
@@ -65,7 +66,7 @@ class Connection:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)
         status = self.socket.connect_ex(("127.0.0.1", port))
-        if status not in (0, errno.EINPROGRESS):
+        if status not in (0, errno.EINPROGRESS, errno.EWOULDBLOCK):
             self.socket.close()
             raise OSError(status, "cannot connect")
         self.is_open = status == 0
@@ -81,7 +82,7 @@ class Generator:
         self.outcomes = Outcomes(settings.rate, settings.count)
         self._settings = settings
         self._max_connections = max_connections
-        self._selector = selectors.DefaultSelector()
+        self._selector = Selector()
         self._idle: list[Connection] = []
         self._connection_count = 0
         self._expiring: deque[tuple[float, Connection, int]] = deque()
@@ -101,8 +102,11 @@ class Generator:
             now = time.monotonic() - outcomes.began
             self._start_due(now)
             self._expire(now)
-            wait_s = self._next_event_s() - (time.monotonic() - outcomes.began)
-            for key, _ in self._selector.select(max(0.0, wait_s)):
+            wait_s = max(0.0, self._next_event_s() - (time.monotonic() - outcomes.began))
+            if not self._connection_count:  # Windows refuses `select` without a socket.
+                time.sleep(wait_s)
+                continue
+            for key, _ in self._selector.select(wait_s):
                 self._progress(key.data)
 
     def _next_event_s(self) -> float:
@@ -206,7 +210,7 @@ def request(id: int) -> bytes:
 
 def main() -> None:
     """Run until all requests have ended or SIGTERM arrives; write the outcomes in both cases."""
-    settings = child.settings(GeneratorSettings)
+    settings = child.begin(GeneratorSettings)
     generator = Generator(settings, child.allow_many_files() - SPARE_FILES)
     signal.signal(signal.SIGTERM, generator.stop)
     child.say_ready()

@@ -9,7 +9,6 @@ requests have a row. Tested with JMeter 5.6.3.
 
 import contextlib
 import csv
-import os
 import pickle
 import signal
 import subprocess
@@ -21,6 +20,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from ...hosting.system.processes import OWN_SESSION, kill_group_of
 from . import child
 from .generator import GeneratorSettings
 from .outcomes import ANSWERED, FAILED, REFUSED, TIMED_OUT, Outcomes
@@ -83,7 +83,7 @@ def _status_of(response_code: str) -> int:
 def run_jmeter(settings: JmeterSettings, results: Path, stopped: threading.Event) -> None:
     """Run JMeter until it ends, has written all rows, or `stopped` is set."""
     command = command_of(settings, results)
-    with subprocess.Popen(command, stdout=sys.stderr, start_new_session=True) as jmeter:
+    with subprocess.Popen(command, stdout=sys.stderr, **OWN_SESSION) as jmeter:
         child.say_ready()
         rows, position = -1, 0  # The first line has the titles.
         while rows < settings.count and jmeter.poll() is None and not stopped.is_set():
@@ -92,17 +92,17 @@ def run_jmeter(settings: JmeterSettings, results: Path, stopped: threading.Event
                 file.seek(position)
                 rows, position = rows + file.read().count(b"\n"), file.tell()
         if jmeter.poll() is None:
-            os.killpg(jmeter.pid, signal.SIGKILL)  # `jmeter` is a script that starts Java.
+            kill_group_of(jmeter.pid)  # `jmeter` is a script that starts Java.
 
 
 def main() -> None:
     """Run until all requests have ended or SIGTERM arrives; write the outcomes in both cases."""
-    settings, stopped = child.settings(JmeterSettings), threading.Event()
+    settings, stopped = child.begin(JmeterSettings), threading.Event()
     signal.signal(signal.SIGTERM, lambda _number, _frame: stopped.set())
     child.allow_many_files()
     results = Path(settings.outcomes).with_name("jmeter.csv")
     run_jmeter(settings, results, stopped)
-    text = results.read_text(errors="replace") if results.exists() else ""
+    text = results.read_text(encoding="utf-8", errors="replace") if results.exists() else ""
     lines = text.split("\n")[:-1]  # The last one is empty or incomplete.
     outcomes = outcomes_of(lines, settings.rate, time.time() - time.monotonic())
     if outcomes.count:

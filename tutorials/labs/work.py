@@ -19,7 +19,7 @@ import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from functools import cached_property, partial
-from typing import Any, Final, Literal, TextIO
+from typing import Any, BinaryIO, Final, Literal, TextIO
 
 from ...client.record import ConsumerRecord
 from ...client.work.runners import Concurrency, Inline, Pool, Processes
@@ -66,12 +66,12 @@ class Handler:
             for thread in threads:
                 thread.join()
         entry = pack(int(record.value or b"-1"), began, time.monotonic())
-        os.write(self._journal_file, entry)  # Appended whole, whoever else writes.
+        self._journal_file.write(entry)  # Appended whole, whoever else writes.
 
     def close(self) -> None:
         """Close the files that the handler has opened in this process."""
         if "_journal_file" in self.__dict__:
-            os.close(self._journal_file)
+            self._journal_file.close()
         if "_null_device" in self.__dict__:
             self._null_device.close()
 
@@ -104,9 +104,8 @@ class Handler:
         return self._open_once("_null_device", partial(open, os.devnull, "w", buffering=1))
 
     @cached_property
-    def _journal_file(self) -> int:
-        flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT
-        return self._open_once("_journal_file", partial(os.open, self._journal, flags))
+    def _journal_file(self) -> BinaryIO:
+        return self._open_once("_journal_file", partial(open, self._journal, "ab", buffering=0))
 
     def _open_once(self, name: str, open_file: Callable[[], Any]) -> Any:
         """Since Python 3.12, several threads can be in a cached property at once."""

@@ -16,6 +16,8 @@ from pathlib import Path
 import httpx
 import pytest
 
+pytest.importorskip("gunicorn.util", reason="needs gunicorn, which does not run on Windows")
+
 WEB = "gunicorn shop:app --worker-class asgi --workers 2 --no-control-socket"
 WORKER = "minikafka worker shop:charge --topic orders --group billing"
 OUTAGE_S = float(os.environ.get("OUTAGE_S", "0"))
