@@ -14,6 +14,7 @@ records forever. It has no controller: you choose the leader, its epoch and the 
 import argparse
 import json
 import os
+import random
 import socket
 import socketserver
 import struct
@@ -66,10 +67,12 @@ class Log:
         self.follower_ends: dict[int, int] = {}  # chapter 8
         self.recover()  # chapter 2
         # The file and its name in the directories may still be only in the page cache.
-        for each in (path, *path.parents[:3]):
-            descriptor = os.open(each, os.O_RDONLY)
-            os.fsync(descriptor)
-            os.close(descriptor)
+        os.fsync(self.file.fileno())
+        if os.name == "posix":  # On Windows, os.open cannot open a directory.
+            for directory in path.parents[:3]:
+                descriptor = os.open(directory, os.O_RDONLY)
+                os.fsync(descriptor)
+                os.close(descriptor)
 
     def append(self, body: bytes) -> int:
         """Add an entry to the log, so that it survives a power failure, and return its offset."""
@@ -440,7 +443,7 @@ PRODUCER_ID_RESPONSE = layout("throttle_ms:int32=0 error:int16=0 id:int64 epoch:
 
 def init_producer_id(_request: Fields) -> Fields:
     """Return an id for a producer that numbers its records, so that the log recognises a retry."""
-    return Fields(id=time.time_ns())
+    return Fields(id=random.getrandbits(63))
 
 
 # --- chapter 5: Fetch, which some producers look for; chapter 6 writes it ---
@@ -869,7 +872,7 @@ APIS: dict[tuple[int, int], tuple[Callable[[Fields], Fields], Layout, Layout]] =
 class Server(socketserver.ThreadingTCPServer):
     """Starts a thread for each connection."""
 
-    allow_reuse_address = True
+    allow_reuse_address = os.name == "posix"  # On Windows, it would take a port that is in use.
     daemon_threads = True
 
 
