@@ -6,7 +6,6 @@ check   tests a reader's broker against a chapter              tutorials/checks,
 """
 
 import os
-import shlex
 import signal
 import sysconfig
 from pathlib import Path
@@ -16,6 +15,7 @@ import click
 from click.core import ParameterSource
 
 from ..hosting.installation import how_to_install
+from ..hosting.system.terminal import shell_join, shell_quote
 from ..tutorials.checker.files import FILES
 from ..tutorials.checks.check import check as run_checks
 from ..tutorials.checks.missing import Missing
@@ -69,7 +69,7 @@ def copy(directory: Path, language: str) -> None:
         click.echo(f"Files that exist and stay as they are: {len(kept)}.")
     if missing := missing_packages():
         click.echo(f"Software for the notebooks is missing: {how_to_install(*missing)}.")
-    click.echo(f"Start with 00_use_it.ipynb: {shlex.join([_jupyter(), 'lab', str(directory)])}")
+    click.echo(f"Start with 00_use_it.ipynb: {shell_join([_jupyter(), 'lab', str(directory)])}")
 
 
 def _jupyter() -> str:
@@ -111,7 +111,7 @@ def start(chapter: int, output: Path, force: bool, exercise: bool) -> None:
             if force:
                 output.unlink(missing_ok=True)
             click.echo(prepare(output, chapter))
-            click.echo(f"Test it: minikafka tutorial check {chapter} {output}")
+            click.echo(f"Test it: minikafka tutorial check {chapter} {shell_quote(str(output))}")
             return
         with output.open("w" if force else "x", encoding="utf-8") as file:
             file.write(text)
@@ -128,7 +128,7 @@ def start(chapter: int, output: Path, force: bool, exercise: bool) -> None:
         raise Failure(f"cannot write {output}: {error.strerror}") from error
     click.echo(sentence)
     if RUNS_FROM <= chapter <= CHAPTERS[-1]:
-        click.echo(f"Start it: python {output} 9092")
+        click.echo(f"Start it: python {shell_quote(str(output))} 9092")
 
 
 @tutorial.command()

@@ -25,11 +25,16 @@ def disk_directory() -> Path:
     return Path(tempfile.mkdtemp(dir=course_directory()))
 
 
+def temporary_directory() -> tempfile.TemporaryDirectory[str]:
+    """Return a directory for a `with` block. Files that Windows cannot delete yet are left."""
+    return tempfile.TemporaryDirectory(dir=course_directory(), ignore_cleanup_errors=True)
+
+
 def course_directory() -> Path:
     """Return the directory of this process. The first call removes those of killed processes."""
     # Readers should see what `fsync` costs, but many systems keep /tmp in memory.
     use_default = "TMPDIR" in os.environ or not os.access(DISK, os.W_OK)
-    parent = Path(tempfile.gettempdir() if use_default else DISK)
+    parent = Path(tempfile.gettempdir() if use_default else DISK).absolute()
     if not _directory_in(parent, PREFIX).exists():  # Somebody has cleaned up.
         _directory_in.cache_clear()
     return _directory_in(parent, PREFIX)

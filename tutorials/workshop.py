@@ -18,14 +18,10 @@ their own, my_voter.py and my_in_sync.py.
 
 import atexit
 import builtins
-import contextlib
 import importlib
 import shutil
-import signal
-import threading
 import tokenize
 import traceback
-from collections.abc import Generator
 from functools import partial, reduce
 from itertools import chain, count
 from pathlib import Path
@@ -55,6 +51,7 @@ from .stages import (
     with_function_of,
     with_solution,
 )
+from .time_limit import TimeIsUp, call_within
 
 MY_BROKER: Final = Path("my_broker.py")
 EXERCISE_LIMIT_S: Final = 10.0
@@ -178,7 +175,7 @@ def _read(file: Path = MY_BROKER) -> str | None:
 def _replace(file: Path, text: str) -> str:
     """Write a file. If this changes it, keep a copy, and return a sentence that names the copy."""
     note = ""
-    if file.exists() and file.read_bytes() != text.encode():
+    if file.exists() and file.read_bytes().replace(b"\r\n", b"\n") != text.encode():
         ends = chain([""], (f"-{number}" for number in count(2)))
         names = (file.with_stem(f"{file.stem}.before{end}") for end in ends)
         copy = next(name for name in names if not name.exists())
@@ -221,47 +218,31 @@ def check(exercise: str, answer: Any) -> None:
     tests = importlib.import_module(f"{__package__}.exercises.chapter_{chapter.zfill(2)}")
     is_function = callable(cast(object, answer))
     try:
-        with _time_limit() if is_function else contextlib.nullcontext():
-            is_replaced = is_function and exercise in REPLACED
-            test: Any = REPLACED[exercise] if is_replaced else getattr(tests, f"exercise_{number}")
+        is_replaced = is_function and exercise in REPLACED
+        test: Any = REPLACED[exercise] if is_replaced else getattr(tests, f"exercise_{number}")
+        if is_function:
+            call_within(EXERCISE_LIMIT_S, partial(test, answer))
+        else:
             test(answer)
     except Missing as missing:
         say(f"Not yet: {missing.summary()}")
-    except (Exception, _TimeIsUp) as error:  # noqa: BLE001 (raised by the reader's code)
+    except Exception as error:  # noqa: BLE001 (raised by the reader's code)
         say(f"Not yet: {_explained(error, answer)}")
     else:
         say("Right.")
 
 
-class _TimeIsUp(BaseException):
-    """Passes through a reader's `except Exception`."""
-
-
-@contextlib.contextmanager
-def _time_limit() -> Generator[None]:
-    """Interrupt an endless loop. Only the main thread, in which cells run, gets signals."""
-
-    def interrupt(*_: object) -> None:
-        raise _TimeIsUp
-
-    with contextlib.ExitStack() as stack:
-        if threading.current_thread() is threading.main_thread():
-            stack.callback(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, interrupt))
-            stack.callback(signal.setitimer, signal.ITIMER_REAL, 0)
-            signal.setitimer(signal.ITIMER_REAL, EXERCISE_LIMIT_S)
-        yield
-
-
-def _explained(error: BaseException, answer: Any) -> str:
+def _explained(error: Exception, answer: Any) -> str:
     """Return a sentence about an exception, with the line of the reader's cell."""
     reason = f"{type(error).__name__}: {error}".rstrip(".")
     if (code := getattr(answer, "__code__", None)) is None:
         return f"Your answer cannot be checked: {reason}."
-    frames = traceback.extract_tb(error.__traceback__)
+    is_late = isinstance(error, TimeIsUp)
+    frames = error.frames if is_late else traceback.extract_tb(error.__traceback__)
     lines = [each.lineno for each in frames if each.filename == code.co_filename]
     if not lines:
         line = code.co_firstlineno
         return f"The function in line {line} takes or returns the wrong kind of value: {reason}."
-    if isinstance(error, _TimeIsUp):
+    if is_late:
         return f"Line {lines[-1]} does not finish."
     return f"Line {lines[-1]} raises {reason}."

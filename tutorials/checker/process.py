@@ -46,7 +46,7 @@ def check_rules(chapter: int, file: Path) -> Iterator[str]:
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
-        text=True,
+        encoding="utf-8",
     ) as child:
         try:
             for line in child.stdout or ():
@@ -64,7 +64,7 @@ def check_rules(chapter: int, file: Path) -> Iterator[str]:
 
 
 def _run(chapter: int, file: Path, patience_s: float) -> None:
-    results = os.fdopen(os.dup(1), "w", buffering=1)
+    results = os.fdopen(os.dup(1), "w", buffering=1, encoding="utf-8")
     os.dup2(2, 1)  # What the file writes must not get between the results.
     faulthandler.dump_traceback_later(patience_s, exit=True, file=results)
     for event in _search_file(chapter, file):
@@ -81,11 +81,11 @@ def _search_file(chapter: int, file: Path) -> Iterator[object]:
         return
     store, last_failure = file.with_name(f".{file.stem}.last-failure"), ""
     with contextlib.suppress(OSError):  # The stored failure only saves time.
-        last_failure = store.read_text(errors="replace")
+        last_failure = store.read_text(encoding="utf-8", errors="replace")
     for event in search(chapter, source, last_failure):
         if isinstance(event, Story) and event.schedule:
             with contextlib.suppress(OSError):
-                store.write_text(event.schedule)
+                store.write_text(event.schedule, encoding="utf-8")
         yield event
 
 

@@ -4,14 +4,13 @@ for claim in check(5, Path("my_broker.py")):
     print(claim)    what works; the first thing that does not work raises Missing
 """
 
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
 from ..checker.files import FILES
 from ..checker.process import check_rules
-from ..directories import course_directory
+from ..directories import temporary_directory
 from ..stages import RUNS_FROM
 from . import functions, groups, one_broker, replication
 from .missing import claim
@@ -34,7 +33,7 @@ def check(chapter: int, file: Path) -> Iterator[str]:
         yield from functions.check_functions(chapter, file.resolve())
         return
     with (
-        tempfile.TemporaryDirectory(dir=course_directory()) as directory,
+        temporary_directory() as directory,
         ReaderBroker(file.resolve(), Path(directory)) as broker,
     ):
         for number in range(RUNS_FROM, chapter + 1):

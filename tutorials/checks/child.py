@@ -1,36 +1,29 @@
 """Runs a reader's file as a program that ends with its parent, also if the parent is killed.
 
-    python child.py JOURNAL FILE ARGUMENTS...
+    python -P -m minikafka.tutorials.checks.child JOURNAL FILE ARGUMENTS...
 
 Its stdin is a pipe from the parent, which writes nothing. The system closes it when the parent
-exits. The file itself gets an empty stdin. disk.py notes its flushes in JOURNAL.
+exits, and the parent closes it to learn where a broker hangs. The file itself gets an empty stdin.
+disk.py notes its flushes in JOURNAL.
 """
 
 import faulthandler
 import os
 import runpy
-import signal
 import sys
-import threading
+
+from ...hosting.system.processes import on_end_of_input
+from .disk import note_flushes
 
 
-def _end_with_parent() -> None:
-    from_parent = os.dup(0)
-    with open(os.devnull, "rb") as nothing:
-        os.dup2(nothing.fileno(), 0)
-
-    def wait() -> None:
-        os.read(from_parent, 1)
-        os._exit(1)
-
-    threading.Thread(target=wait, daemon=True).start()
+def _print_stacks_and_exit() -> None:
+    faulthandler.dump_traceback(2)  # The file may have replaced sys.stderr.
+    os._exit(1)
 
 
 if __name__ == "__main__":
-    _end_with_parent()
-    faulthandler.register(signal.SIGTERM, chain=True)  # Shows where a broker hangs.
-    # Importing the package would take longer than the start of the broker.
-    runpy.run_path(os.path.join(sys.path[0], "disk.py"))["note_flushes"](sys.argv[1])
+    on_end_of_input(_print_stacks_and_exit)
+    note_flushes(sys.argv[1])
     del sys.argv[:2]
-    sys.path[0] = os.path.dirname(sys.argv[0])
+    sys.path.insert(0, os.path.dirname(sys.argv[0]))
     runpy.run_path(sys.argv[0], run_name="__main__")

@@ -1,37 +1,38 @@
 """Chapters 1 to 3: the reader's file defines a log and the format of its records.
 
-A child process, `python -m minikafka.tutorials.checks.functions CHAPTER FILE`, imports the file and
-calls its functions. So a file that hangs can be killed.
+A child process, `python -m minikafka.tutorials.checks.functions CHAPTER FILE TIMEOUT_S`, imports
+the file and calls its functions. If they hang, faulthandler names the line and ends the child.
 """
 
-import contextlib
 import faulthandler
 import importlib.util
 import json
 import os
 import re
-import signal
 import struct
 import subprocess
 import sys
-import tempfile
 import time
 import traceback
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, Final
+from typing import Any, Final, TextIO
 
+from ...hosting.system.processes import ChildProcess
 from ...protocol.batch import read_header, validate_batch
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record, build_batch, iterate
-from ..directories import course_directory
+from ..directories import temporary_directory
 from .disk import FLUSH_HINT, cut_power, note_flushes
 from .missing import Missing, claim, expect
 
 TIMEOUT_S: Final = 20.0
-LIFETIME_S: Final = 120
-"""Ends a child process whose parent was killed."""
+POLL_S: Final = 0.02
+"""Waits are short, because Ctrl-C does not end the wait for a process or a socket on Windows."""
+CLOCK_TOLERANCE_S: Final = 120
+RESULTS: Final = "results"
+STACKS: Final = "stacks"
 LATER_FUNCTIONS: Final[dict[str, tuple[int, Callable[[bytes], object]]]] = {
     "is_intact": (3, lambda _: True),
     "header_of": (3, lambda _: SimpleNamespace(last_offset_delta=0, leader_epoch=0)),
@@ -60,29 +61,22 @@ def check_functions(chapter: int, file: Path) -> Iterator[str]:
 
 def _results(chapter: int, file: Path) -> Iterator[list[str]]:
     """Yield what the child process reports."""
-    command = [sys.executable, "-P", "-m", __name__, str(chapter), str(file)]
-    with (
-        tempfile.TemporaryDirectory(dir=course_directory()) as directory,
-        subprocess.Popen(
-            command,
-            cwd=directory,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            process_group=0,
-        ) as process,
-    ):
+    arguments = ["-P", "-m", __name__, str(chapter), str(file), str(TIMEOUT_S)]
+    with temporary_directory() as directory:
+        reports = Path(directory, RESULTS), Path(directory, STACKS)
+        for each in reports:
+            each.touch()
+        process = start_child(arguments, cwd=directory, stdout=subprocess.DEVNULL)
         try:
-            output, _ = process.communicate(timeout=TIMEOUT_S)
-        except subprocess.TimeoutExpired:
-            problem = f"The file does not finish within {TIMEOUT_S:g} seconds."
-            hint = "Look for an endless loop, or for a server that an import starts."
-            process.terminate()  # faulthandler writes its stack first.
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                stack = process.communicate(timeout=TIMEOUT_S)[0].decode(errors="replace")
-                hint += line_in_stack(stack, file)
-            raise Missing(problem, hint) from None
+            while process.poll() is None:
+                time.sleep(POLL_S)
         finally:
             kill(process)
+        output, stacks = (each.read_text(encoding="utf-8") for each in reports)
+    if stacks:
+        problem = f"The file does not finish within {TIMEOUT_S:g} seconds."
+        hint = "Look for an endless loop, or for a server that an import starts."
+        raise Missing(problem, hint + line_in_stack(stacks, file))
     yield from map(json.loads, output.splitlines())
 
 
@@ -93,24 +87,28 @@ def line_in_stack(stack: str, file: Path, functions: str = ".*") -> str:
     return f" See line {found[1]}." if found else ""
 
 
-def kill(process: subprocess.Popen[bytes]) -> None:
+def start_child(arguments: Sequence[str], **options: Any) -> ChildProcess:
+    """Start a Python for a reader's code. It prints UTF-8, and its stdin is a silent pipe."""
+    variables = os.environ | {"PYTHONIOENCODING": "utf-8"}
+    return ChildProcess(
+        arguments, env=variables, stdin=subprocess.PIPE, stderr=subprocess.STDOUT, **options
+    )
+
+
+def kill(process: ChildProcess) -> None:
     """Kill a process and its children."""
-    with contextlib.suppress(ProcessLookupError, PermissionError):  # macOS refuses for zombies.
-        os.killpg(process.pid, signal.SIGKILL)
+    process.kill_group()
     process.wait()
+    if process.stdin is not None:
+        process.stdin.close()
 
 
-def _run_checks(chapter: int, file: Path) -> None:
+def _run_checks(chapter: int, file: Path, results: TextIO) -> None:
     """Check the file in this process, and write a line of JSON for each result.
 
     A list with one text is a success, a longer one is a problem with its hint and story, and an
     empty list is the end.
     """
-    # What the file prints must not get between the results.
-    results = os.fdopen(os.dup(1), "w", buffering=1)
-    os.dup2(2, 1)
-    faulthandler.register(signal.SIGTERM, results, chain=True)
-    signal.alarm(LIFETIME_S)
     note_flushes(JOURNAL)
     try:
         LOG.parent.mkdir()
@@ -162,6 +160,7 @@ ENTRIES: Final = [
     struct.pack(">qi", offset, len(body)) + body for offset, body in enumerate(BODIES)
 ]
 LOG: Final = Path("fruit/log")
+"""The checks overwrite it. Windows could not delete it while an earlier log has it open."""
 JOURNAL: Final = "flushes"
 
 
@@ -174,7 +173,7 @@ def _require(owner: Any, name: str, hint: str) -> None:
 def log_appends(module: Any) -> None:
     """A log appends entries and numbers them from 0."""
     _require(module, "Log", "Write a class with __init__(path) and append(body).")
-    LOG.unlink(missing_ok=True)
+    LOG.write_bytes(b"")
     log = module.Log(LOG)
     offsets = [log.append(body) for body in BODIES]
     expect(
@@ -312,7 +311,7 @@ def batches_are_kafkas(module: Any) -> None:
     header = read_header(memoryview(batch))
     times_ms = [header.base_timestamp, header.max_timestamp]
     expect(
-        all(abs(each / 1000 - time.time()) < LIFETIME_S for each in times_ms),
+        all(abs(each / 1000 - time.time()) < CLOCK_TOLERANCE_S for each in times_ms),
         f"The fields first_time_ms and last_time_ms of a new batch are {times_ms}.",
         "Both are the current time, in milliseconds since 1970. time.time() returns seconds.",
     )
@@ -326,7 +325,7 @@ def batches_are_kafkas(module: Any) -> None:
 
 def batches_are_counted(module: Any) -> None:
     """A log counts the records in a batch, and cuts off a damaged batch."""
-    LOG.unlink(missing_ok=True)
+    LOG.write_bytes(b"")
     log = module.Log(LOG)
     body = module.encode_batch([(b"", b"apples"), (b"", b"pears")])
     offsets = [log.append(body), log.append(body)]
@@ -390,5 +389,12 @@ CHECKS: Final[dict[int, Sequence[Callable[[Any], None]]]] = {
 }
 
 
+def _main(chapter: str, file: str, timeout_s: str) -> None:
+    # The limit also covers the exit, at which Python waits for the file's threads.
+    faulthandler.dump_traceback_later(float(timeout_s), exit=True, file=Path(STACKS).open("wb"))  # noqa: SIM115
+    with open(RESULTS, "w", buffering=1, encoding="utf-8") as results:
+        _run_checks(int(chapter), Path(file), results)
+
+
 if __name__ == "__main__":
-    _run_checks(int(sys.argv[1]), Path(sys.argv[2]))
+    _main(*sys.argv[1:])

@@ -199,11 +199,11 @@ def records_are_fetched(broker: ReaderBroker) -> None:
 
 def fetch_waits(broker: ReaderBroker) -> None:
     """At the end of the log, Fetch waits for max_wait_ms."""
-    began_s = time.monotonic()
+    began_s = time.perf_counter()
     request = fetch_request(TOPIC, 4, max_wait_ms=SHORT_WAIT_MS)
     broker.ask(request, "The wait ends after max_wait_ms, which is in milliseconds.")
     expect(
-        time.monotonic() - began_s > SHORT_WAIT_MS / 1000 * 0.9,
+        time.perf_counter() - began_s > SHORT_WAIT_MS / 1000 * 0.9,
         f"Without a new record, Fetch responds before max_wait_ms={SHORT_WAIT_MS} is over.",
         "Wait with `changed`. Otherwise the consumer asks again at once.",
     )

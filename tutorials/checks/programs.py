@@ -8,10 +8,9 @@ happen happens within DEADLINE_S.
 import contextlib
 import os
 import re
-import signal
+import selectors
 import socket
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Generator
@@ -19,6 +18,8 @@ from pathlib import Path
 from random import sample
 from typing import Any, Final, Self
 
+from ...hosting.system.processes import ChildProcess
+from ...hosting.system.signals import SIGCONT, SIGSTOP
 from ...protocol.api import api_name, response_class
 from ...protocol.api.api_versions import ApiVersionsRequest
 from ...protocol.api.fetch import FetchRequest
@@ -46,16 +47,15 @@ from ...protocol.schema import schema_of
 from ..stages import TASKS
 from .disk import cut_power
 from .fields import first_bad_field
-from .functions import kill, line_in_stack
+from .functions import POLL_S, kill, line_in_stack, start_child
 from .missing import Missing, expect
 
 HOST: Final = "127.0.0.1"
-CHILD: Final = Path(__file__).with_name("child.py")
+CHILD: Final = f"{__package__}.child"
 DEADLINE_S: Final = 20.0
 START_DEADLINE_S: Final = 20.0
 FOREVER_MS: Final = 600_000
 """A timeout in a request that no check waits for."""
-POLL_S: Final = 0.02
 PORTS: Final = range(20_000, 32_768)
 """The system gives higher ones to programs that need any port."""
 OUTPUT_CHARACTERS: Final = 40_000
@@ -100,7 +100,7 @@ class ReaderBroker:
         self.directory = directory
         self.options = options
         self._journal = str(directory / f"flushes-{self.port}")
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: ChildProcess | None = None
         self._reader: threading.Thread | None = None
         self._output = ""
 
@@ -128,13 +128,8 @@ class ReaderBroker:
     def start(self) -> None:
         """Start the reader's file, and wait until it accepts connections."""
         arguments = [self._journal, str(self.file), str(self.port), *self.options]
-        process = self._process = subprocess.Popen(
-            [sys.executable, "-u", str(CHILD), *arguments],
-            cwd=self.directory,
-            stdin=subprocess.PIPE,  # See child.py.
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            process_group=0,
+        process = self._process = start_child(
+            ["-u", "-P", "-m", CHILD, *arguments], cwd=self.directory, stdout=subprocess.PIPE
         )
         reader = threading.Thread(target=self._read_output, args=(process,), daemon=True)
         self._reader = reader
@@ -156,8 +151,6 @@ class ReaderBroker:
         """Kill the process with SIGKILL, like a crash."""
         if self._process is not None:
             kill(self._process)
-            if self._process.stdin is not None:
-                self._process.stdin.close()
             self._process = None
         if self._reader is not None:
             self._reader.join(DEADLINE_S)
@@ -186,11 +179,11 @@ class ReaderBroker:
     def paused(self) -> Generator[None]:
         """Stop its process for a while, as if the machine were overloaded."""
         assert self._process is not None
-        self._process.send_signal(signal.SIGSTOP)
+        self._process.send_signal(SIGSTOP)
         try:
             yield
         finally:
-            self._process.send_signal(signal.SIGCONT)
+            self._process.send_signal(SIGCONT)
 
     def last_words(self) -> str:
         """Return a sentence with the last line of its output; for an exception, also its place."""
@@ -204,8 +197,8 @@ class ReaderBroker:
 
     def stop_and_find_line(self) -> str:
         """End a broker that hangs; return a sentence to append, if it was in a reader's task."""
-        if self._process is not None:
-            self._process.terminate()
+        if self._process is not None and self._process.stdin is not None:
+            self._process.stdin.close()  # See child.py.
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self._process.wait(DEADLINE_S)
         self.kill()
@@ -228,12 +221,12 @@ class ReaderBroker:
             return True
         return False
 
-    def _read_output(self, process: subprocess.Popen[bytes]) -> None:
+    def _read_output(self, process: ChildProcess) -> None:
         assert process.stdout is not None
         with process.stdout as output:
             while chunk := os.read(output.fileno(), CHUNK_BYTES):
                 text = self._output + chunk.decode(errors="replace")
-                self._output = text[-OUTPUT_CHARACTERS:]
+                self._output = text.replace("\r\n", "\n")[-OUTPUT_CHARACTERS:]
 
 
 class Connection:
@@ -305,17 +298,27 @@ class Connection:
         """Send nothing more, and return whether the broker responds instead of disconnecting."""
         with contextlib.suppress(OSError):
             self._socket.shutdown(socket.SHUT_WR)
-            return bool(self._socket.recv(1))
+            return bool(self._receive_some(1))
         return False
 
     def _fields_hint(self) -> str:
         return f"`minikafka api {self._name.split()[0]}` lists the fields of each version."
 
+    def _receive_some(self, max_bytes: int) -> bytes:
+        """Call `recv`, but wait in steps of POLL_S; raises TimeoutError after DEADLINE_S."""
+        deadline = time.monotonic() + DEADLINE_S
+        with selectors.DefaultSelector() as selector:
+            selector.register(self._socket, selectors.EVENT_READ)
+            while not selector.select(POLL_S):
+                if time.monotonic() > deadline:
+                    raise TimeoutError
+        return self._socket.recv(max_bytes)
+
     def _read(self, count: int, hint: str) -> bytes:
         data = b""
         try:
             while len(data) < count:
-                chunk = self._socket.recv(count - len(data))
+                chunk = self._receive_some(count - len(data))
                 if not chunk:
                     raise ConnectionError
                 data += chunk
