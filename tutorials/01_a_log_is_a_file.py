@@ -184,6 +184,10 @@ Which records survive a crash? This depends on where they are when it happens:
 A broker confirms to the producer that it has stored a record. The record is then **acknowledged**.
 Your broker does this only after `os.fsync`, so an acknowledged record survives both kinds of crash.
 
+On a Mac, `os.fsync` only hands the record to the drive, which may keep it in its own cache and lose
+it in a power failure. `fcntl.fcntl(file, fcntl.F_FULLFSYNC)` also flushes that cache, and takes
+much longer. minikafka uses it there. For this course, `os.fsync` is enough on every system.
+
 ## Your broker: a log
 
 You write your broker in one file, `my_broker.py`, and each chapter up to chapter 8 adds a part to

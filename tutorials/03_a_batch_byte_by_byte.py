@@ -320,7 +320,7 @@ log.append(my_broker.encode_batch(ORDERS))
 log.append(my_broker.encode_batch([(b"bob", b"figs")]))
 
 command = [sys.executable, "-m", "minikafka.cli.main", "log", "dump", "--records", path]
-print(subprocess.run(command, capture_output=True, text=True).stdout)
+print(subprocess.run(command, capture_output=True, encoding="utf-8").stdout)
 
 # %% [markdown]
 """

@@ -87,21 +87,21 @@ current time, and a consumer measures how late it gets them:
 def append_slowly(count):
     for _ in range(count):
         time.sleep(random.uniform(0.02, 0.1))
-        append(time.monotonic())
+        append(time.perf_counter())
 
 
 def measure(pause_s, max_wait_s, count=20):
     """Return the mean delay in ms, and the number of requests per second."""
-    offset, delays, requests, began = len(log), [], 0, time.monotonic()
+    offset, delays, requests, began = len(log), [], 0, time.perf_counter()
     with ThreadPoolExecutor() as threads:  # waits for its thread, also after an interrupt
         threads.submit(append_slowly, count)
         while len(delays) < count:
             records = fetch(offset, max_wait_s)
             requests += 1
             offset += len(records)
-            delays += [(time.monotonic() - record) * 1000 for record in records]
+            delays += [(time.perf_counter() - record) * 1000 for record in records]
             time.sleep(pause_s)
-    return sum(delays) / count, requests / (time.monotonic() - began)
+    return sum(delays) / count, requests / (time.perf_counter() - began)
 
 
 methods = {f"every {pause} ms": (pause / 1000, 0) for pause in (200, 50, 10, 2)}

@@ -83,12 +83,14 @@ begin_chapter(8)
 
 # %% [markdown]
 '''
-You choose the roles when you start the brokers. A follower is known by its port:
+You choose the roles when you start the brokers. A follower is known by its port. The first command
+starts a leader, and names the follower that may replace it. The second starts this follower. The
+third starts it again as the next leader:
 
 ```sh
-python my_broker.py 9092 --in-sync 9093           # a leader, and the follower that may replace it
-python my_broker.py 9093 --follow 127.0.0.1:9092  # this follower
-python my_broker.py 9093 --epoch 1                # the follower as the next leader
+python my_broker.py 9092 --in-sync 9093
+python my_broker.py 9093 --follow 127.0.0.1:9092
+python my_broker.py 9093 --epoch 1
 ```
 
 The follower's thread is given. It asks the leader for its partitions, fetches from the end of each

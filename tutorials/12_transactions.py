@@ -420,7 +420,7 @@ def order_with_outbox(item):
 
 folder = disk_directory()
 program = SHOP.format(database=f"sqlite:///{folder}/shop.db", servers=broker.bootstrap_servers)
-(folder / "shop.py").write_text(program)
+(folder / "shop.py").write_text(program, encoding="utf-8")
 shop = SimpleNamespace(**runpy.run_path(folder / "shop.py", run_name="shop"))
 shop.tables.create_all(shop.engine)
 

@@ -27,6 +27,7 @@ try:
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
+import os
 import time
 from contextlib import suppress
 
@@ -151,7 +152,7 @@ position, logged = file.read_bytes().index(b"order"), len(leader.log)
 
 
 def on_disk():
-    with suppress(FileNotFoundError):  # while the broker replaces the file
+    with suppress(FileNotFoundError, PermissionError):  # while the broker replaces the file
         return file.read_bytes()[position : position + 5]
 
 
@@ -162,7 +163,7 @@ print("damaged: ", on_disk())
 wait_until(lambda: on_disk() == b"order")
 print("repaired:", on_disk())
 print(load.audit())
-print(leader.log[logged:].replace(f"{leader.data_dir}/", ""))
+print(leader.log[logged:].replace(f"{leader.data_dir}{os.sep}", ""))
 
 # %% [markdown]
 """

@@ -8,12 +8,15 @@ from typing import Final
 
 from ..client.admin import AdminClient
 from ..client.errors import CannotConnect, KafkaError
+from ..hosting.system.sockets import new_loop
+from ..hosting.system.terminal import prepare_streams
 
 BOOTSTRAP: Final = os.environ.get("MINIKAFKA_BOOTSTRAP", "localhost:9092")
 
 
 def run(main: Callable[..., Awaitable[None]], description: str | None, **flags: str) -> None:
     """Call `main` with a bool for each flag; the values of `flags` are their help texts."""
+    prepare_streams()
     parser = argparse.ArgumentParser(
         description=description,
         epilog=f"MINIKAFKA_BOOTSTRAP sets the address of the broker, which is {BOOTSTRAP}.",
@@ -33,7 +36,8 @@ def run(main: Callable[..., Awaitable[None]], description: str | None, **flags: 
             await main(**options)
 
     try:
-        asyncio.run(connect_and_run())
+        with asyncio.Runner(loop_factory=new_loop) as runner:
+            runner.run(connect_and_run())
     except CannotConnect as error:
         parser.exit(3, f"{parser.prog}: {error} Start one with `minikafka serve`\n")
     except KafkaError as error:

@@ -16,6 +16,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any, Final, Self
 
+from ..hosting.system.processes import ChildProcess, on_end_of_input
 from .classroom import BLUE, GREEN, GREY, ORANGE, RED
 
 SESSION_TIMEOUT_MS: Final = 2000
@@ -35,7 +36,7 @@ class GroupMembers:
         self._waiting: set[str] = set()
         """Members that have no new partitions since the last change."""
         self._arguments = [bootstrap_servers, f"group-{uuid.uuid4()}", topic]
-        self._processes: dict[str, subprocess.Popen[str]] = {}
+        self._processes: dict[str, ChildProcess] = {}
         self._started_s = time.monotonic()
 
     def __enter__(self) -> Self:
@@ -46,12 +47,11 @@ class GroupMembers:
 
     def start(self, member: str) -> None:
         """Start a member."""
-        process = subprocess.Popen(
-            [sys.executable, "-P", "-m", __name__, *self._arguments],
+        process = ChildProcess(
+            ["-P", "-m", __name__, *self._arguments],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            text=True,
-            process_group=0,
+            encoding="utf-8",
         )
         self._processes[member] = process
         self._change(member, "starts")
@@ -119,7 +119,7 @@ class GroupMembers:
     def _record(self, member: str, event: str, partitions: list[int]) -> None:
         self.events.append((time.monotonic() - self._started_s, member, event, partitions))
 
-    def _read_events(self, member: str, process: subprocess.Popen[str]) -> None:
+    def _read_events(self, member: str, process: ChildProcess) -> None:
         assert process.stdout is not None
         with process.stdout as lines:
             for line in lines:
@@ -131,7 +131,7 @@ class GroupMembers:
                     self._waiting -= {member} if event == "gets" else set()
 
 
-def _end(process: subprocess.Popen[str]) -> None:
+def _end(process: ChildProcess) -> None:
     """Close the input of a member, so that it exits."""
     assert process.stdin is not None
     process.stdin.close()
@@ -160,12 +160,12 @@ def run_member(bootstrap_servers: str, group: str, topic: str) -> None:
 
     consumer.subscribe([topic], on_assign=report("gets"), on_revoke=report("loses"))
     is_closed = threading.Event()
-    threading.Thread(target=lambda: (sys.stdin.read(), is_closed.set()), daemon=True).start()
+    on_end_of_input(is_closed.set)
     while not is_closed.is_set():
         consumer.poll(0.1)
     consumer.close()
 
 
 if __name__ == "__main__":
-    sys.stdout = open(1, "w", buffering=1)  # noqa: SIM115 (writes each line at once)
+    sys.stdout = open(1, "w", buffering=1, encoding="utf-8")  # noqa: SIM115 (flushes each line)
     run_member(*sys.argv[1:])

@@ -84,7 +84,9 @@ def run_command(cluster: Cluster, command: str) -> str:
     """Run `minikafka COMMAND` for a cluster, and return its output; RuntimeError if it fails."""
     arguments = [*shlex.split(command), "--bootstrap", cluster.bootstrap_servers]
     done = subprocess.run(
-        [sys.executable, "-m", "minikafka.cli.main", *arguments], capture_output=True, text=True
+        [sys.executable, "-m", "minikafka.cli.main", *arguments],
+        capture_output=True,
+        encoding="utf-8",
     )
     if done.returncode != 0:
         raise RuntimeError(f"`minikafka {command}` failed:\n{done.stdout}{done.stderr}")
@@ -102,7 +104,7 @@ def _is_intact(data_dir: Path) -> bool:
     """Return whether a broker's logs are free of the bit flip that the chapter makes."""
     try:
         return not any(b"Order" in each.read_bytes() for each in data_dir.glob("orders-0/*.log"))
-    except FileNotFoundError:  # The broker is replacing the file.
+    except (FileNotFoundError, PermissionError):  # The broker is replacing the file.
         return False
 
 

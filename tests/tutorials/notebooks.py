@@ -138,6 +138,8 @@ def check_output(cell: Cell, *, is_solution: bool) -> None:
 
 def unix_sockets() -> Config:
     """Return options for a kernel. Another program could take its TCP ports before it starts."""
+    if sys.platform == "win32":
+        return Config()
     return Config(KernelManager={"transport": "ipc", "ip": str(new_directory() / "k")})
 
 
