@@ -24,7 +24,7 @@ from typing import Any, Final, Self
 from ..transport.addresses import EVERY_INTERFACE, format_address, host_and_port
 from .interpreter import PYTHON_VARIABLES
 from .system.processes import ChildProcess, on_end_of_input, open_shared_socket
-from .system.sockets import refuse_shared_port
+from .system.sockets import new_loop, refuse_shared_port
 
 STOP_TIMEOUT_S: Final = 5.0
 
@@ -115,4 +115,5 @@ def run_child(serve: Callable[[dict[str, Any], socket.socket], Coroutine[Any, An
         with contextlib.suppress(asyncio.CancelledError):
             await serving
 
-    asyncio.run(serve_until_parent_ends())
+    with asyncio.Runner(loop_factory=new_loop) as runner:
+        runner.run(serve_until_parent_ends())

@@ -26,7 +26,7 @@ import click
 
 from ...broker.config.addresses import LAST_PORT
 from ...broker.config.broker import MAX_INT32
-from ...hosting.system.processes import running_command
+from ...hosting.system.processes import running_command, shell_status
 from ...hosting.system.signals import (
     END_SIGNALS,
     KEYBOARD_SIGNALS,
@@ -212,11 +212,12 @@ def check_command(name: str) -> None:
     """Raise CannotRun unless this program exists and is executable."""
     if shutil.which(name) is not None:
         return
-    if "/" in name and Path(name).is_file():  # for example ./gradlew, committed on Windows
-        raise CannotRun(
-            f"cannot run {name}: Permission denied; `chmod +x {name}` makes it executable"
-        )
-    raise CannotRun(f"command not found: {name}")
+    if not (os.path.dirname(name) and Path(name).is_file()):
+        raise CannotRun(f"command not found: {name}")
+    if os.access(name, os.X_OK):  # Windows goes by the ending of the name.
+        raise CannotRun(f"cannot run {name}: it is not a program; put its interpreter in front")
+    # For example ./gradlew, committed on Windows.
+    raise CannotRun(f"cannot run {name}: Permission denied; `chmod +x {name}` makes it executable")
 
 
 def parse_topic(text: str) -> tuple[str, int | None]:
@@ -291,7 +292,7 @@ class Child:
         # A blocking wait would miss a signal that comes just before it, or goes to another thread.
         while (status := self._process.poll()) is None:
             time.sleep(POLL_S)
-        return status if status >= 0 else SIGNAL_STATUS - status
+        return shell_status(status)
 
     def _handle(self, number: int, frame: object) -> None:
         """Pass a signal on, or note it if the command has not started yet."""

@@ -28,6 +28,7 @@ if sys.platform == "win32":
         lead_group,
         open_shared_socket,
         running_command,
+        shell_status,
         trim_heap,
     )
 else:
@@ -43,6 +44,7 @@ else:
         lead_group,
         open_shared_socket,
         running_command,
+        shell_status,
         trim_heap,
     )
 
@@ -61,6 +63,7 @@ __all__ = [
     "open_shared_socket",
     "register_at_fork",
     "running_command",
+    "shell_status",
     "trim_heap",
 ]
 

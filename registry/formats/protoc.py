@@ -4,8 +4,8 @@ The compiler runs as a process, so that no input can crash or hang the registry.
 directory with one file, and gets all imports as descriptors: no name in a schema becomes a path.
 """
 
+import os
 import re
-import signal
 import subprocess
 import sys
 from collections.abc import Iterable
@@ -17,15 +17,19 @@ from typing import Any, Final
 
 from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
 
+from ...hosting.interpreter import PYTHON_VARIABLES
+from ...hosting.system.processes import OUT_OF_TIME
 from .parsing import MAX_CPU_S
 from .protobuf_options import VERBATIM_FILE, extension_names, rewritten
 
 FILE_NAME: Final = "minikafka-schema.proto"
-PROGRAM: Final = (
-    "import signal, sys; from grpc_tools._protoc_compiler import run_main; "
-    f"signal.setitimer(signal.ITIMER_VIRTUAL, {MAX_CPU_S}); "
-    "sys.exit(run_main([each.encode() for each in sys.argv]))"
-)
+PROGRAM: Final = f"""
+import sys
+from grpc_tools._protoc_compiler import run_main
+from minikafka.hosting.system.processes import cpu_time_limit
+with cpu_time_limit({MAX_CPU_S}):
+    sys.exit(run_main([each.encode() for each in sys.argv]))
+"""
 GOOGLE_FILE: Final = re.compile(r"(google/(?:protobuf|type)/[a-z_]+)\.proto")
 CONFLUENT_FILES: Final = {
     "confluent/meta.proto": """
@@ -73,8 +77,14 @@ def _run_compiler(text: str, imports: list[FileDescriptorProto]) -> FileDescript
         Path(directory, "in").write_bytes(FileDescriptorSet(file=files).SerializeToString())
         options = ["--descriptor_set_in=in", "--descriptor_set_out=out", "--retain_options"]
         command = [sys.executable, "-P", "-c", PROGRAM, "-I.", *options, FILE_NAME]
-        done = subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True)
-        if done.returncode == -signal.SIGVTALRM:
+        done = subprocess.run(
+            command,
+            cwd=directory,
+            env={**os.environ, **PYTHON_VARIABLES},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+        )
+        if done.returncode == OUT_OF_TIME:
             raise ValueError(f"it cannot be compiled within {MAX_CPU_S:g} s of CPU time")
         if done.returncode:
             lines = (

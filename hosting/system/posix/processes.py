@@ -54,6 +54,11 @@ def running_command(
     yield subprocess.Popen(command, env=environment)
 
 
+def shell_status(returncode: int) -> int:
+    """Return the status with which to exit after such a command: 128 + N if signal N ended it."""
+    return returncode if returncode >= 0 else 128 - returncode
+
+
 @contextlib.contextmanager
 def cpu_time_limit(limit_s: float) -> Generator[None]:
     """End this process with OUT_OF_TIME if a block computes for too long, even in C code."""

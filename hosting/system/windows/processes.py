@@ -32,6 +32,7 @@ _CURRENT_PROCESS: Final = HANDLE(-1)
 _KILLED: Final = 128 + SIGKILL
 _UNHANDLED_SIGNAL: Final = 3
 """The status with which the C library exits at a signal that has no handler."""
+_CONTROL_C_EXIT: Final = 0xC000_013A
 _EXTENDED_LIMIT_INFORMATION: Final = 9
 _KILL_ON_JOB_CLOSE: Final = 0x2000
 _BREAKAWAY_OK: Final = 0x800
@@ -162,6 +163,12 @@ def open_shared_socket(text: str) -> socket.socket:
     return socket.fromshare(bytes.fromhex(text))
 
 
+class _Command(subprocess.Popen[bytes]):
+    def send_signal(self, sig: int) -> None:
+        """End the command as if it had no handler for the signal."""
+        _kernel32.TerminateProcess(_handle_of(self), 128 + sig)
+
+
 @contextlib.contextmanager
 def running_command(
     command: Sequence[str], environment: Mapping[str, str]
@@ -171,8 +178,18 @@ def running_command(
     program = os.path.abspath(shutil.which(command[0]) or command[0])
     process = subprocess.Popen([program, *command[1:]], env=environment)
     job = _Job(_handle_of(process))
+
+    process = _Command([program, *command[1:]], env=environment)
+    job = _Job(process)
     yield process
     job.release()  # A build tool may have started a daemon.
+
+
+def shell_status(returncode: int) -> int:
+    """Return 130 after Ctrl-C, and otherwise the status with a sign, which `sys.exit` needs."""
+    return (
+        128 + signal.SIGINT if returncode == _CONTROL_C_EXIT else ctypes.c_int32(returncode).value
+    )
 
 
 @contextlib.contextmanager

@@ -1,0 +1,49 @@
+"""The test kit works on all systems."""
+
+import os
+import sys
+
+import pytest
+
+from minikafka.testing import Broker
+
+from ...support.console import Console
+from ...support.waiting import block_until
+
+pytestmark = pytest.mark.slow
+
+FORGETFUL_PROGRAM = """
+from minikafka.testing import Broker
+broker = Broker().start()
+broker.pause()
+print("paused", flush=True)
+input()
+"""
+
+
+def test_a_broker_is_restored_killed_paused_and_stopped(tmp_path):
+    topic = "t" * 200  # Its paths exceed Windows' usual limit.
+    with Broker(data_dir=tmp_path / "내 문서") as broker:
+        broker.produce(topic, b"saved")
+        saved = broker.snapshot()
+        broker.produce(topic, b"dropped")
+        broker.restore(saved)
+        broker.delete_snapshot(saved)
+        broker.kill()
+        assert broker.exit_status == -9
+        assert [each.value for each in broker.start().records(topic)] == [b"saved"]
+        broker.reset()
+        broker.pause()
+        assert broker.stop() == 0
+        assert "Traceback" not in broker.log
+
+
+def test_no_directory_remains_after_a_killed_run_and_a_normal_one(tmp_path):
+    command = [sys.executable, "-Pc", FORGETFUL_PROGRAM]
+    variables = {**os.environ, "TMPDIR": str(tmp_path)}
+    with Console(command, env=variables) as killed:
+        killed.read_until("paused")
+        assert list(tmp_path.iterdir())
+    with Console(command, env=variables) as normal:
+        assert normal.communicate("\n")[0] == "paused\n"
+    block_until(lambda: not list(tmp_path.iterdir()), lambda: list(tmp_path.rglob("*")))
