@@ -11,7 +11,6 @@ import asyncio
 import atexit
 import contextlib
 import os
-import shutil
 import signal
 import subprocess
 import threading
@@ -26,7 +25,7 @@ from ..hosting.interpreter import PYTHON_VARIABLES
 from ..hosting.system.processes import CAN_FORK, ChildProcess
 from ..hosting.system.signals import SIGCONT, SIGKILL, SIGSTOP
 from ..tasks.kit_brokers import note_kit_broker
-from .directories import new_directory, working_directory
+from .directories import new_directory, remove_directory, working_directory
 from .faults import Faults
 from .forked_process import BrokerFailed, ForkedProcess
 from .own_options import OwnOptions
@@ -329,7 +328,7 @@ class Broker(ControlledKafka):
         self.kill()
         note_kit_broker(self.port, exists=False)
         if self._temporary:
-            shutil.rmtree(self._temporary, ignore_errors=True)
+            remove_directory(self._temporary)
 
     def _new_process(self, log: int) -> ChildProcess | ForkedProcess:
         """Start the process with a file descriptor for its log."""

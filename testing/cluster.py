@@ -8,7 +8,6 @@ The first five of five or more nodes vote in controller elections, otherwise the
 """
 
 import asyncio
-import shutil
 import signal
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
@@ -18,7 +17,7 @@ from typing import TYPE_CHECKING, Final, Self, TypeAlias
 from ..hosting.system.signals import SIGCONT, SIGKILL
 from .broker import SECURE, Broker, BrokerFailed, OnLine
 from .clock_file import read_ahead_s, write_ahead_s
-from .directories import new_directory
+from .directories import new_directory, remove_directory
 from .faults import Fault, Faults
 from .own_options import OwnOptions
 from .ports import HOST, ReservedPorts, why_unavailable
@@ -273,7 +272,7 @@ class Cluster(ControlledKafka):
         for broker in self.brokers.values():
             broker.close()
         if self._authority_dir and not self._data_dir:
-            shutil.rmtree(self._authority_dir, ignore_errors=True)
+            remove_directory(self._authority_dir)
 
     def _send_signal(self, number: int) -> None:
         for broker in self.brokers.values():

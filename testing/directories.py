@@ -19,6 +19,7 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
+from ..hosting.system.files import extended_path
 from ..hosting.system.processes import claim_directory, register_at_fork
 
 PREFIX: Final = "minikafka-test-"
@@ -30,6 +31,11 @@ MIN_FREE_BYTES: Final = 1 << 30
 def new_directory() -> Path:
     """Create a directory that is removed when this process exits."""
     return Path(tempfile.mkdtemp(dir=process_directory()))
+
+
+def remove_directory(directory: Path) -> None:
+    """Remove a directory with all that it contains, as far as that is possible."""
+    shutil.rmtree(extended_path(str(directory)), ignore_errors=True)
 
 
 def working_directory() -> Path:
@@ -101,7 +107,7 @@ def _remove_at_exit(directory: Path, lock: int, owner: int) -> None:
 
 
 def _remove(directory: Path, lock: int) -> None:
-    shutil.rmtree(directory, ignore_errors=True)
+    remove_directory(directory)
     with contextlib.suppress(OSError):
         os.close(lock)
         directory.rmdir()  # On Windows, the open lock may have prevented that.

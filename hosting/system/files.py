@@ -21,6 +21,7 @@ NO_LINK = _files.NO_LINK
 ONLY_DIRECTORY = _files.ONLY_DIRECTORY
 allows_other_users = _files.allows_other_users
 change_owner = _files.change_owner
+extended_path = _files.extended_path
 fdatasync = _files.fdatasync
 fsync = _files.fsync
 is_reserved_name = _files.is_reserved_name

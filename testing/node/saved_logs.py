@@ -24,6 +24,7 @@ from ...broker.raft.records import MetadataRecord
 from ...broker.replica.producers import NO_TRANSACTION
 from ...broker.replica.snapshots import encode_producers
 from ...broker.requests.context import Context
+from ...hosting.system.files import extended_path
 
 if TYPE_CHECKING:
     from ...broker.replica.partition import Partition
@@ -38,12 +39,12 @@ def save_log(partition: "Partition", snapshot: str) -> None:
     if not log.log_end_offset:
         return
     log.roll()
-    target = f"{snapshot}/{directory_name(partition.log_name)}"
+    target = extended_path(f"{snapshot}/{directory_name(partition.log_name)}")
     os.mkdir(target)
     for segment in log.segments[:-1]:
         for suffix in ("log", *INDEX_SUFFIXES):
-            if os.path.exists(segment.path(suffix)):
-                os.link(segment.path(suffix), f"{target}/{segment.base_offset:020d}.{suffix}")
+            if os.path.exists(source := extended_path(segment.path(suffix))):
+                os.link(source, Path(target, f"{segment.base_offset:020d}.{suffix}"))
     epochs = checkpoints.encode_leader_epochs(partition.epochs.entries)
     Path(target, checkpoints.LEADER_EPOCHS).write_bytes(epochs)
     topic_id = checkpoints.encode_partition_metadata(partition.topic_id)
@@ -91,7 +92,7 @@ def place_logs(
     for name, offsets in rows.items():
         if offsets.recovery_point:
             source, target = f"{root}/{directory_name(name)}", context.store.directory(name)
-            _place_log(source, target, offsets.recovery_point)
+            _place_log(extended_path(source), extended_path(target), offsets.recovery_point)
     save_checkpoints(rows)
     context.store.is_clean = True
 
@@ -101,5 +102,5 @@ def _place_log(source: str, target: str, end_offset: int) -> None:
     shutil.rmtree(target)
     os.mkdir(target)
     for name in os.listdir(source):
-        os.link(f"{source}/{name}", f"{target}/{name}")
+        os.link(os.path.join(source, name), os.path.join(target, name))
     Path(target, f"{end_offset:020d}.log").touch()

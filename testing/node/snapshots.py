@@ -54,6 +54,7 @@ from ...broker.metadata.records import (
 )
 from ...broker.raft.records import MetadataRecord, encode, from_map
 from ...broker.replica.fetcher import CLIENT_ID_END
+from ...hosting.system.files import extended_path
 from ...protocol.errors import ErrorCode
 from ..json_server import BadInput, NotFound
 from . import users
@@ -156,7 +157,7 @@ async def restore(node: TestedNode, body: dict[str, Any], name: str) -> dict[str
 def delete(node: TestedNode, body: dict[str, Any], name: str) -> None:
     """Delete a snapshot."""
     _load(node, name)
-    shutil.rmtree(Path(node.data_dir, DIRECTORY, name))
+    shutil.rmtree(extended_path(f"{node.data_dir}/{DIRECTORY}/{name}"))
 
 
 async def _submit(node: TestedNode, command: Command) -> int:

@@ -64,6 +64,11 @@ def volume_space(path: str) -> tuple[int, int]:
     return found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize
 
 
+def extended_path(path: str) -> str:
+    """Return a path that `os` and `shutil` accept even if it is long; here, the same one."""
+    return path
+
+
 def is_reserved_name(name: str) -> bool:
     """Return False: no file name is reserved."""
     return False

@@ -120,39 +120,39 @@ def lock(descriptor: int) -> None:
 
 def stat(path: str, *, follow_symlinks: bool = True) -> os.stat_result:
     """Return the status of a file or directory."""
-    return os.stat(_extended(path), follow_symlinks=follow_symlinks)
+    return os.stat(extended_path(path), follow_symlinks=follow_symlinks)
 
 
 def isdir(path: str) -> bool:
     """Return whether `path` is a directory."""
-    return os.path.isdir(_extended(path))
+    return os.path.isdir(extended_path(path))
 
 
 def lexists(path: str) -> bool:
     """Return whether anything has this name."""
-    return os.path.lexists(_extended(path))
+    return os.path.lexists(extended_path(path))
 
 
 def listdir(path: str) -> list[str]:
     """Return the names in a directory."""
-    return os.listdir(_extended(path))
+    return os.listdir(extended_path(path))
 
 
 def mkdir(path: str, mode: int = 0o777) -> None:
     """Create a directory, which inherits the permissions of its parent."""
-    if not os.path.basename(extended := _extended(path)) and isdir(path):
+    if not os.path.basename(extended := extended_path(path)) and isdir(path):
         raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), path)  # It is a drive.
     _retry(lambda: os.mkdir(extended))
 
 
 def rmdir(path: str) -> None:
     """Remove an empty directory."""
-    _retry(lambda: os.rmdir(_extended(path)))
+    _retry(lambda: os.rmdir(extended_path(path)))
 
 
 def unlink(path: str) -> None:
     """Delete a file."""
-    _retry(lambda: os.unlink(_extended(path)))
+    _retry(lambda: os.unlink(extended_path(path)))
 
 
 def replace(source: str, target: str) -> None:
@@ -168,7 +168,7 @@ def replace(source: str, target: str) -> None:
     def rename() -> None:
         with _renaming:
             try:
-                os.replace(_extended(source), _extended(target))
+                os.replace(extended_path(source), extended_path(target))
             except PermissionError:
                 if not _replace_open_file(source, target):
                     raise
@@ -203,7 +203,7 @@ def change_owner(descriptor: int, user_id: int, group_id: int) -> None:
     """Do nothing: Windows has no such ids."""
 
 
-def _extended(path: str) -> str:
+def extended_path(path: str) -> str:
     """Return a path in the form that has no limit of length and no reserved names."""
     # `abspath` of the whole path would turn a reserved name into its device.
     current = os.path.abspath(os.path.splitdrive(path)[0])
@@ -215,7 +215,7 @@ def _extended(path: str) -> str:
 
 def _open_handle(path: str, access: int, creation: int = _OPEN_EXISTING) -> int:
     sharing = _SHARE_READ_WRITE_DELETE
-    handle = _kernel.CreateFileW(_extended(path), access, sharing, None, creation, 0, None)
+    handle = _kernel.CreateFileW(extended_path(path), access, sharing, None, creation, 0, None)
     if handle == -1:
         code = ctypes.get_last_error()
         raise OSError(None, ctypes.FormatError(code).rstrip("."), path, code)
@@ -232,7 +232,7 @@ def _descriptor_of(handle: int, flags: int) -> int:
 
 def _replace_open_file(source: str, target: str) -> bool:
     """Rename with FILE_RENAME_POSIX_SEMANTICS; return False if that fails or is not supported."""
-    name = _extended(target).encode("utf-16-le", "surrogatepass")
+    name = extended_path(target).encode("utf-16-le", "surrogatepass")
     # FILE_RENAME_INFO: flags, no root directory, and the name with its length and a final zero.
     info = struct.pack("IPI", _REPLACE_WITH_POSIX_SEMANTICS, 0, len(name)) + name + bytes(4)
     handle = _open_handle(source, _DELETE)
