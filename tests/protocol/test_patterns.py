@@ -1,15 +1,12 @@
 """Regular expressions of clients match like RE2's, and in linear time."""
 
 import pytest
-import re2
 from hypothesis import given
 from hypothesis import strategies as st
 
 from minikafka.protocol.patterns import MAX_CHARACTERS, InvalidPattern, Pattern
 
 words = str.split
-QUIET = re2.Options()
-QUIET.log_errors = False
 ALPHABET = "abkB1_.- \n\v]é٣\N{KELVIN SIGN}"
 POSIX = "alnum alpha ascii blank cntrl digit graph lower print punct space upper word xdigit"
 IN_CLASS = [
@@ -45,8 +42,11 @@ SHORT_TEXTS = ["", *ALPHABET, *(first + second for first in "aB.\n" for second i
 
 
 def compare(text: str, names: list[str]) -> None:
+    re2 = pytest.importorskip("re2")  # It is not installed on macOS.
+    quiet = re2.Options()
+    quiet.log_errors = False
     try:
-        theirs = re2.compile(text, QUIET)
+        theirs = re2.compile(text, quiet)
     except re2.error:
         with pytest.raises(InvalidPattern):
             Pattern(text)

@@ -147,6 +147,8 @@ def test_kio_writes_the_same_bytes(records):
     ids=["aiokafka", "kafka-python"],
 )
 def test_python_clients_and_minikafka_read_each_others_batches(batches, builders, codec):
+    if batches is kafka_python.DefaultRecordBatch and codec == batches.CODEC_LZ4:
+        pytest.importorskip("lz4")  # It has no wheel for the newest Python.
     records = [
         Record(index, 1_700_000_000_000 + index, key, b"value " * index, (("h", b"1"), ("n", None)))
         for index, key in enumerate([None, b"", b"key", b"k" * 100] * 30)
