@@ -12,6 +12,7 @@ from hypothesis import settings
 
 from minikafka import NewTopic
 from minikafka.client.network import retry_log
+from minikafka.hosting.system.sockets import raise_descriptor_limit
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 
@@ -35,6 +36,7 @@ def pytest_configure(config: pytest.Config) -> None:
     settings.load_profile("long" if config.getoption("long") else "short")
     config.pluginmanager.register(tiers)
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    raise_descriptor_limit()  # Nodes also run in this process, and macOS starts with 256.
 
 
 @pytest.hookimpl(wrapper=True)

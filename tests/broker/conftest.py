@@ -16,7 +16,7 @@ from .in_process import ServedNode, SetClock, serving
 @pytest.fixture
 def tmp_path() -> Iterator[Path]:
     """A directory in memory if possible, since a flush may take a second on a busy disk."""
-    directory = new_directory()
+    directory = new_directory().resolve()  # as pytest does; on macOS the path has a symbolic link
     yield directory
     shutil.rmtree(directory, ignore_errors=True)
 
