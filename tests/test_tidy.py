@@ -6,6 +6,7 @@
                 their modules, the list of packages, no function that users' tests replace
     promises    links and `path::symbol` in the documents,
                 a decision for each dependency, a change log for each version
+    systems     file names that Windows accepts, commands that zsh accepts
 
 import-linter checks the import rules: see .ci/imports.toml. Every check gathers all that it
 finds, so that one run tells everything; each complaint begins with file and line.
@@ -16,6 +17,7 @@ import gc
 import re
 import sys
 import tomllib
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from importlib.metadata import packages_distributions
@@ -75,6 +77,15 @@ OFTEN_MOCKED = {
     r"random\.[a-z]\w*": "an instance of `Random` or `SystemRandom`",
 }
 """Functions that the tests of users replace or seed, and what to use instead."""
+
+REFUSED_BY_WINDOWS = re.compile(
+    r'(?i)[<>:"|?*\\]|[. ]$|/(aux|con|nul|prn|com\d|lpt\d)(\.|$)|^.{130}'
+)
+"""A path may have 260 characters there. Half of them are left for the folder of the clone."""
+
+QUOTED = re.compile(r"'[^']*'|\"[^\"]*\"")
+SPECIAL_IN_ZSH = re.compile(r"(^|\s)(#|=\w)|\S\[|(?<!\$)\?|(?<!/)\*")
+"""At its prompt, zsh takes a comment for arguments, and refuses a pattern that matches no file."""
 
 READERS_FILE = "my_broker.py"
 """Readers of the tutorials write this file. It is not in the repository."""
@@ -187,6 +198,23 @@ def test_no_file_has_a_name_that_says_nothing():
         f"{name(path)}:1: a name that says nothing about what is in it"
         for path in all_code()
         if FORBIDDEN_NAMES & {part.removesuffix(".py") for part in path.relative_to(ROOT).parts}
+    )
+
+
+def test_windows_can_check_out_every_file():
+    paths = [
+        path
+        for folder in {*PACKAGES, *OTHER_CODE, "docs"}
+        for path in (ROOT / folder).rglob("*")
+        if "__pycache__" not in path.parts
+    ]
+    spellings = Counter(name(path).lower() for path in paths)
+    none_of(
+        f"{name(path)}:1: a link, a name that Windows refuses, or one that differs only in case"
+        for path in paths
+        if path.is_symlink()
+        or REFUSED_BY_WINDOWS.search(name(path))
+        or spellings[name(path).lower()] > 1
     )
 
 
@@ -367,6 +395,26 @@ def test_links_in_documents_lead_somewhere():
         for target in LINK.findall(line)
         if "://" not in target and not leads_somewhere(path, target)
     )
+
+
+def test_commands_in_documents_can_be_pasted_into_zsh():
+    none_of(
+        f"{name(path)}:{number}: zsh, the shell of macOS, misreads {found[0].strip()!r}"
+        for path in documents()
+        if path.name not in ("production.md", "upgrading.md", "08_replication.md")
+        for number, command in typed_commands(path)
+        if (found := SPECIAL_IN_ZSH.search(QUOTED.sub("_", command)))
+    )
+
+
+def typed_commands(document: Path) -> Iterator[tuple[int, str]]:
+    """The lines for a shell, with their numbers. A block that begins with `# /PATH` is a file."""
+    content = text(document)
+    for block in re.finditer(r"```(sh|console)\n(?!# /)(.*?)```", content, re.DOTALL):
+        first = content.count("\n", 0, block.start(2)) + 1
+        for number, line in enumerate(block[2].splitlines(), first):
+            if block[1] == "sh" or line.startswith("$ "):
+                yield number, line
 
 
 def test_pages_that_the_source_names_exist():

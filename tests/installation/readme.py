@@ -102,9 +102,8 @@ def follow(text: str, directory: Path) -> None:
     first.run('make burst ARGS="--rate 500 --seconds 1"')
     for kind, block in BLOCK.findall(text, screen.end()):
         if kind == "sh":
-            for line in block.splitlines():
-                print(f"$ {line}", flush=True)
-                command = line.partition("#")[0].strip()
+            for command in block.splitlines():
+                print(f"$ {command}", flush=True)
                 if command.startswith(SERVERS):
                     if is_serving:
                         first.stop()
