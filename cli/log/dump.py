@@ -48,6 +48,7 @@ from ...broker.log.files import CorruptLog, File, StorageError
 from ...broker.log.manifest import MANIFEST, decode_manifest
 from ...broker.log.recovery import Confirmed
 from ...hosting.system.files import open_to_read
+from ...hosting.system.terminal import expand_wildcards
 from ...protocol.topic_names import METADATA_TOPIC
 from ..command import output_option
 from ..failure import Failure
@@ -119,6 +120,7 @@ def dump(
       minikafka log dump --records minikafka-data/node-1/orders-0/00000000000000000000.log
       minikafka log dump --verify minikafka-data/node-1/orders-0/*
     """
+    paths = expand_wildcards(paths)
     names = [_name_of(path) for path in paths]
     selection = Selection(not verify, records, offset, max_batches)
     damaged: list[str] = []

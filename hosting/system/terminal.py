@@ -6,6 +6,7 @@ if sys.platform == "win32":
     from .windows.terminal import (
         cuts_long_lines,
         discard_input,
+        expand_wildcards,
         has_keyboard,
         is_broken_pipe,
         is_stdout_closed,
@@ -21,6 +22,7 @@ else:
     from .posix.terminal import (
         cuts_long_lines,
         discard_input,
+        expand_wildcards,
         has_keyboard,
         is_broken_pipe,
         is_stdout_closed,
@@ -36,6 +38,7 @@ else:
 __all__ = [
     "cuts_long_lines",
     "discard_input",
+    "expand_wildcards",
     "has_keyboard",
     "is_broken_pipe",
     "is_stdout_closed",

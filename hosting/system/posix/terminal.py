@@ -92,6 +92,11 @@ def is_broken_pipe(error: OSError) -> bool:
     return isinstance(error, BrokenPipeError)
 
 
+def expand_wildcards(paths: Iterable[str]) -> tuple[str, ...]:
+    """Return the files that arguments such as `*.log` name; here, the shell has found them."""
+    return tuple(paths)
+
+
 def shell_quote(argument: str) -> str:
     """Return an argument as the user must type it into the shell."""
     import shlex

@@ -24,7 +24,9 @@ winsock: Final = ctypes.WinDLL("ws2_32", use_last_error=True)
 
 _SIO_TCP_INITIAL_RTO: Final = ctypes.c_ulong(0x98000011)
 _NO_SYN_RETRANSMISSIONS: Final = struct.pack("HBx", 0xFFFF, 0xFE)
-_ERROR_NETNAME_DELETED: Final = 64
+_OTHER_RESETS: Final = (59, 64, 10057)  # ERROR_UNEXP_NET_ERR, ERROR_NETNAME_DELETED, WSAENOTCONN
+_UNGUARDED: Final = ("._accept_connection(", ".accept_coro(", "._call_connection_lost(")
+"""The functions of asyncio that do not expect a peer to reset its connection."""
 
 
 class _Loop(asyncio.BaseEventLoop):
@@ -47,6 +49,14 @@ class _Loop(asyncio.BaseEventLoop):
                 handle, *option, None, 0, returned, None, None
             )  # A failure is harmless.
         await super().sock_connect(sock, address)
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        """Report an error, except for the resets that asyncio's own code does not catch."""
+        if _is_reset(context.get("exception")):
+            source = repr(context.get("handle") or context.get("future"))
+            if any(each in source for each in _UNGUARDED):
+                return
+        super().call_exception_handler(context)
 
 
 class Selector(selectors.SelectSelector):
@@ -91,19 +101,12 @@ class _Proactor(asyncio.IocpProactor):
 
 
 class ProactorLoop(_Loop, asyncio.ProactorEventLoop):
-    """A proactor loop for which a connection that its peer resets is no error."""
+    """A proactor loop whose servers go on listening."""
 
     def __init__(self) -> None:
         super().__init__(_Proactor())
 
-    def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """Report an error, except for the resets that asyncio's own code forgets to catch."""
-        source = repr(context.get("handle") or context.get("future"))
-        is_of_asyncio = "._call_connection_lost(" in source or ".accept_coro(" in source
-        if not (is_of_asyncio and _is_reset(context.get("exception"))):
-            super().call_exception_handler(context)
-
 
 def _is_reset(error: BaseException | None) -> bool:
-    is_deleted = isinstance(error, OSError) and error.winerror == _ERROR_NETNAME_DELETED
-    return is_deleted or isinstance(error, ConnectionError)
+    has_code = isinstance(error, OSError) and error.winerror in _OTHER_RESETS
+    return has_code or isinstance(error, ConnectionError)

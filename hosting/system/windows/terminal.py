@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 import ctypes
 import errno
+import glob
 import io
 import msvcrt
 import os
@@ -109,6 +110,12 @@ def is_broken_pipe(error: OSError) -> bool:
     if error.errno == errno.EINVAL and error.filename is None and error.winerror is None:
         return stat.S_ISFIFO(os.fstat(_STDOUT).st_mode)  # The C library has no better code.
     return isinstance(error, BrokenPipeError)
+
+
+def expand_wildcards(paths: Iterable[str]) -> tuple[str, ...]:
+    """Replace each path with * or ? by its matches, if any. A bracket may be part of a name."""
+    matches = (sorted(glob.glob(each.replace("[", "[[]"))) or [each] for each in paths)
+    return tuple(path for each in matches for path in each)
 
 
 def shell_quote(argument: str) -> str:
