@@ -991,6 +991,8 @@ class BrokerConfig:
     """The names of the options that `parse` has read."""
     ignores_case: bool = field(default=False, repr=False, compare=False)
     """Whether file names in the data directory ignore case; the node finds this out."""
+    has_device_names: bool = field(default=False, repr=False, compare=False)
+    """Whether the system reserves file names such as `aux.txt`; the node finds this out."""
 
     @staticmethod
     def parse(values: Mapping[str, str | None]) -> "BrokerConfig":

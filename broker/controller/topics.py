@@ -5,6 +5,7 @@ the cluster has nodes if those are fewer. It is refused until that many brokers 
 Some of them may be unavailable; their replicas join the ISR later.
 """
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -22,8 +23,8 @@ from ..raft.records import MetadataRecord
 from .command import CommandResult
 
 if TYPE_CHECKING:
-    from random import Random
-
+    import re
+from random import Random
 
 MAX_PARTITIONS_PER_TOPIC = 10_000
 MIN_INSYNC_REPLICAS = "min.insync.replicas"
@@ -143,8 +144,18 @@ def delete_topic(image: Image, topic_id: bytes) -> CommandResult:
     return CommandResult([record], value=topic.name)
 
 
+def refuse_new_name(config: BrokerConfig, name: str) -> str | None:
+    """Return why no topic can get this name on this system; None if one can."""
+    # Only the part before the first dot counts, so the topic `aux`, with `aux-0`, is harmless.
+    if config.has_device_names and (
+        device := re.match(r"(con|prn|aux|nul|com[1-9]|lpt[1-9])\.", name, re.IGNORECASE)
+    ):
+        return f"topic {name!r} cannot begin with {device[0]!r}, which names a device on Windows"
+    return refuse_topic_name(name)
+
+
 def _check_name(image: Image, config: BrokerConfig, name: str) -> CommandResult | None:
-    reason = refuse_topic_name(name)
+    reason = refuse_new_name(config, name)
     if reason is not None:
         is_internal = name == METADATA_TOPIC
         code = ErrorCode.INVALID_REQUEST if is_internal else ErrorCode.INVALID_TOPIC_EXCEPTION

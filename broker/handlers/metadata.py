@@ -22,7 +22,7 @@ from ...protocol.api.metadata import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
-from ...protocol.topic_names import refuse_topic_name
+from ..controller.topics import refuse_new_name
 from ..coordinator.registry import INTERNAL_TOPICS
 from ..metadata.image import PartitionImage, TopicImage
 from ..requests.context import Context
@@ -150,7 +150,7 @@ def _find(
     if isinstance(found, TopicImage):
         found = access.refuse(DESCRIBE, TOPIC, found.name) or found
     elif wanted.topic_id == ZERO_UUID:
-        found = _refuse_missing(name, _creates_topics(request, context), access)
+        found = _refuse_missing(name, _creates_topics(request, context), access, context)
     if isinstance(found, TopicImage):
         return found
     by_id = wanted.topic_id != ZERO_UUID and exchange.version >= FIRST_VERSION_WITH_NULL_NAME
@@ -163,12 +163,12 @@ def _find(
     return answer
 
 
-def _refuse_missing(name: str, creates: bool, access: Access) -> ErrorCode:
+def _refuse_missing(name: str, creates: bool, access: Access, context: Context) -> ErrorCode:
     """Return the error for a name without a topic; only an unknown topic may be created."""
     error = access.refuse(DESCRIBE, TOPIC, name)
     if not error and creates and not access.allows(CREATE, CLUSTER):
         error = access.refuse(CREATE, TOPIC, name)
-    if not error and refuse_topic_name(name) is not None:
+    if not error and refuse_new_name(context.config, name) is not None:
         error = ErrorCode.INVALID_TOPIC_EXCEPTION
     return error or ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 

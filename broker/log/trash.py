@@ -16,12 +16,14 @@ Releases that do not know the trash remove it at their start, because of the end
 
 import errno
 import os
-from contextlib import suppress
+from collections.abc import Generator
+from contextlib import contextmanager, suppress
 
 from .system_calls import DIRECTORY_MODE, FILE_MODE, OPEN_FLAGS, SystemCalls
 
 TRASH = "trash-delete"
 GONE_ENDING = ".gone"
+TRIAL_NAME = "trial-deletion.tmp"
 
 
 class Trash:
@@ -32,10 +34,24 @@ class Trash:
         self._data_dir = data_dir or "."
         self._path = f"{self._data_dir}/{TRASH}"
 
+    def is_needed(self, lock_name: str) -> bool:
+        """Return whether deleted files keep their names on this disk while they are open."""
+        calls = self._calls
+        if calls.keeps_deleted_names:
+            return True
+        # Under Linux, only a disk that ignores case is likely to be a Windows drive.
+        if not calls.lexists(f"{self._data_dir}/{lock_name.upper()}"):
+            return False
+        path = f"{self._data_dir}/{TRIAL_NAME}"
+        with suppress(OSError), self._opened(path):  # A node must start on a full disk too.
+            calls.unlink(path)
+            return TRIAL_NAME in calls.listdir(self._data_dir)
+        return False
+
     def unlink(self, path: str) -> None:
         """Delete a file, and free its name at once even if it is open."""
         calls = self._calls
-        if calls.keeps_deleted_names and calls.lexists(path):
+        if calls.lexists(path):
             with suppress(OSError):  # The disk is full, or the file is on another one.
                 self._ensure_directory(self._path)
                 calls.replace(path, gone := f"{self._path}/{os.urandom(8).hex()}{GONE_ENDING}")
@@ -96,21 +112,23 @@ class Trash:
         calls.rmdir(source)
 
     def _write_note(self, source: str, target: str) -> None:
-        note = self._calls.open(f"{self._path}/{target}", OPEN_FLAGS | os.O_CREAT, FILE_MODE)
-        try:
+        with self._opened(f"{self._path}/{target}") as note:
             self._calls.ftruncate(note, 0)
-            self._calls.writev(note, [os.fsencode(f"{source}\n")])
-        finally:
-            self._calls.close(note)
+            self._calls.writev(note, [f"{source}\n".encode()])
 
     def _read_note(self, target: str) -> str:
         """Return the name of the source; empty if the note is incomplete."""
-        note = self._calls.open(f"{self._path}/{target}", OPEN_FLAGS)
-        try:
+        with self._opened(f"{self._path}/{target}") as note:
             data = self._calls.pread(note, self._calls.fstat(note).st_size, 0)
-        finally:
-            self._calls.close(note)
         return data.decode(errors="replace").rpartition("\n")[0]
+
+    @contextmanager
+    def _opened(self, path: str) -> Generator[int]:
+        descriptor = self._calls.open(path, OPEN_FLAGS | os.O_CREAT, FILE_MODE)
+        try:
+            yield descriptor
+        finally:
+            self._calls.close(descriptor)
 
     def _ensure_directory(self, path: str) -> None:
         with suppress(FileExistsError):

@@ -32,6 +32,7 @@ from random import Random
 from typing import TYPE_CHECKING, cast
 
 from ...hosting.installation import how_to_install
+from ...hosting.system.files import HAS_DEVICE_NAMES
 from ...protocol.control import Forward, RegisterBroker, StorageReport, SupportedFeature
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
@@ -282,7 +283,9 @@ class Parts:
         self.replicas = replicas = ReplicaManager(files, self._loop, self._node.fail)
         replicas.faults.repaired_replicas = self._node.repairs
         controller.on_repaired = replicas.faults.count_repair
-        config = replace(self.config, ignores_case=self._dir.ignores_case())
+        config = replace(
+            self.config, ignores_case=self._dir.ignores_case(), has_device_names=HAS_DEVICE_NAMES
+        )
         self.live = live = LiveConfig(config, controller.image)
         self.store = store = PartitionStore(
             files,

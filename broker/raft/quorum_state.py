@@ -156,6 +156,7 @@ class QuorumState:
         written: list[File] = [files.write_temporary(*each) for each in contents.items()]
         await files.flush(written)
         for temporary, path in zip(written, contents, strict=True):
+            temporary.close()
             files.rename(temporary.path, path)
         await files.flush([self._data_dir])
 

@@ -7,38 +7,95 @@ send_to_drive           a cheap flush, after which one `fsync` of any file on th
                         the file durable; None on systems other than macOS
 replace                 may raise PermissionError for a directory, and if the target is open
 KEEPS_DELETED_NAMES     whether a deleted file may keep its name until it is closed
+HAS_DEVICE_NAMES        whether programs take a file name such as `aux.txt` for a device
 """
 
 import sys
 
 if sys.platform == "win32":
-    from .windows import files as _files
+    from .windows.files import (
+        HAS_DEVICE_NAMES,
+        KEEPS_DELETED_NAMES,
+        NO_LINK,
+        ONLY_DIRECTORY,
+        allows_other_users,
+        change_owner,
+        extended_path,
+        fdatasync,
+        fsync,
+        is_root,
+        isdir,
+        lexists,
+        listdir,
+        lock,
+        mkdir,
+        open_file,
+        open_to_read,
+        pread,
+        preadv,
+        replace,
+        rmdir,
+        send_to_drive,
+        stat,
+        unlink,
+        volume_space,
+        writev,
+    )
 else:
-    from .posix import files as _files
+    from .posix.files import (
+        HAS_DEVICE_NAMES,
+        KEEPS_DELETED_NAMES,
+        NO_LINK,
+        ONLY_DIRECTORY,
+        allows_other_users,
+        change_owner,
+        extended_path,
+        fdatasync,
+        fsync,
+        is_root,
+        isdir,
+        lexists,
+        listdir,
+        lock,
+        mkdir,
+        open_file,
+        open_to_read,
+        pread,
+        preadv,
+        replace,
+        rmdir,
+        send_to_drive,
+        stat,
+        unlink,
+        volume_space,
+        writev,
+    )
 
-KEEPS_DELETED_NAMES = _files.KEEPS_DELETED_NAMES
-NO_LINK = _files.NO_LINK
-ONLY_DIRECTORY = _files.ONLY_DIRECTORY
-allows_other_users = _files.allows_other_users
-change_owner = _files.change_owner
-extended_path = _files.extended_path
-fdatasync = _files.fdatasync
-fsync = _files.fsync
-is_reserved_name = _files.is_reserved_name
-is_root = _files.is_root
-isdir = _files.isdir
-lexists = _files.lexists
-listdir = _files.listdir
-lock = _files.lock
-mkdir = _files.mkdir
-open_file = _files.open_file
-open_to_read = _files.open_to_read
-pread = _files.pread
-preadv = _files.preadv
-replace = _files.replace
-rmdir = _files.rmdir
-send_to_drive = _files.send_to_drive
-stat = _files.stat
-unlink = _files.unlink
-volume_space = _files.volume_space
-writev = _files.writev
+__all__ = [
+    "HAS_DEVICE_NAMES",
+    "KEEPS_DELETED_NAMES",
+    "NO_LINK",
+    "ONLY_DIRECTORY",
+    "allows_other_users",
+    "change_owner",
+    "extended_path",
+    "fdatasync",
+    "fsync",
+    "is_root",
+    "isdir",
+    "lexists",
+    "listdir",
+    "lock",
+    "mkdir",
+    "open_file",
+    "open_to_read",
+    "pread",
+    "preadv",
+    "replace",
+    "rmdir",
+    "send_to_drive",
+    "stat",
+    "unlink",
+    "volume_space",
+    "writev",
+]

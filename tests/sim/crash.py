@@ -114,7 +114,7 @@ def crash(disk: SimulatedDisk, way: Way, random: Random) -> SimulatedDisk:
     if way is Way.KILLED:
         return _fork(disk)
     outcomes = Outcomes(way, random, disk.operations)
-    found = SimulatedDisk(_directory_after(disk.root, outcomes))
+    found = type(disk)(_directory_after(disk.root, outcomes))
     found.boot, found.capacity_bytes = disk.boot + 1, disk.capacity_bytes
     return found
 
@@ -153,7 +153,7 @@ def _file_after(node: FileNode, outcomes: Outcomes) -> FileNode:
 def _fork(disk: SimulatedDisk) -> SimulatedDisk:
     """Return a copy of the disk, including the pending operations."""
     copies: dict[int, FileNode | DirectoryNode] = {}
-    forked = SimulatedDisk(_copy(disk.root, copies))  # type: ignore[arg-type]
+    forked = type(disk)(_copy(disk.root, copies))  # type: ignore[arg-type]
     forked.operations, forked.boot = disk.operations, disk.boot
     forked.capacity_bytes = disk.capacity_bytes
     return forked

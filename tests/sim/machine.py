@@ -157,7 +157,7 @@ class Machine:
         self.lose_power()
         self._trace("gets an empty disk")
         self.may_have_lost = True
-        boot, self.disk = self.disk.boot, SimulatedDisk()
+        boot, self.disk = self.disk.boot, type(self.disk)()
         self.disk.boot = boot
 
     def pause(self) -> None:

@@ -15,6 +15,7 @@ Flush: TypeAlias = Callable[[int], None]
 
 NO_LINK = os.O_NOFOLLOW
 ONLY_DIRECTORY = os.O_DIRECTORY
+HAS_DEVICE_NAMES: bool = False
 KEEPS_DELETED_NAMES: bool = False
 _UNSUPPORTED_ERRORS = frozenset({errno.ENOTSUP, errno.ENOTTY, errno.EINVAL})
 
@@ -67,11 +68,6 @@ def volume_space(path: str) -> tuple[int, int]:
 def extended_path(path: str) -> str:
     """Return a path that `os` and `shutil` accept even if it is long; here, the same one."""
     return path
-
-
-def is_reserved_name(name: str) -> bool:
-    """Return False: no file name is reserved."""
-    return False
 
 
 def allows_other_users(mode: int) -> bool:

@@ -20,7 +20,6 @@ import ctypes
 import errno
 import msvcrt
 import os
-import re
 import struct
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -30,6 +29,7 @@ from threading import Event, Lock
 from typing import TypeVar
 
 NO_LINK = ONLY_DIRECTORY = 0
+HAS_DEVICE_NAMES: bool = True
 KEEPS_DELETED_NAMES: bool = True
 RETRY_DELAYS_S = (0.001, 0.01, 0.03, 0.1, 0.3, 0.5, 1.0)
 
@@ -40,7 +40,6 @@ _FILE_RENAME_INFO_EX = 22
 _REPLACE_WITH_POSIX_SEMANTICS = 3
 _LOCKED_BYTE = 1 << 30
 """Far beyond the end of the file, since no other process can read a locked byte."""
-_DEVICE_NAME = re.compile(r"con|prn|aux|nul|(com|lpt)[1-9]", re.IGNORECASE)
 
 Result = TypeVar("Result")
 
@@ -182,11 +181,6 @@ def volume_space(path: str) -> tuple[int, int]:
 
     found = shutil.disk_usage(path)
     return found.total, found.free
-
-
-def is_reserved_name(name: str) -> bool:
-    """Return whether programs take a file name, such as `aux` or `aux.txt`, for a device."""
-    return _DEVICE_NAME.fullmatch(name.partition(".")[0]) is not None
 
 
 def allows_other_users(mode: int) -> bool:

@@ -81,6 +81,18 @@ def test_names_that_differ_only_in_case_collide_if_the_disk_ignores_case() -> No
     commit(image, create_internal_topic(image, config, OFFSETS_TOPIC, Random(1)))
 
 
+def test_names_of_devices_are_refused_only_where_the_system_reserves_them() -> None:
+    def code(name: str, config: BrokerConfig) -> ErrorCode:
+        return create_topic(image_of(), config, NewTopic(name), Random(1)).error_code
+
+    windows = BrokerConfig(has_device_names=True)
+    for name in ("aux.events", "NUL.", "Com1.a.b", "lpt9.x"):
+        assert code(name, windows) is ErrorCode.INVALID_TOPIC_EXCEPTION
+        assert code(name, CONFIG) is ErrorCode.NONE
+    for name in ("aux", "events.aux.x", "com.example", "com10.x", "console.log"):
+        assert code(name, windows) is ErrorCode.NONE
+
+
 def test_the_life_of_a_cluster_in_records() -> None:
     """A golden script: what each command writes to the metadata log."""
     image, random = Image(), Random(5)

@@ -22,6 +22,7 @@ from minikafka.broker.log.scan import Gaps
 from ...sim.crash import Way, crash
 from ...sim.disk import SimulatedDisk
 from ...sim.files import SimulatedFiles
+from ...sim.windows_disk import WindowsDisk
 from ..replica.unreliable_files import FULL, UnreliableFiles
 
 ORDERS, BILLS = ("orders", 0), ("bills", 3)
@@ -57,6 +58,19 @@ async def test_a_log_deleted_during_a_save_does_not_come_back(tmp_path):
     await saving
     for name in (RECOVERY_POINT, HIGH_WATERMARK):
         assert decode_offsets((tmp_path / name).read_bytes()) == {BILLS: 9}
+
+
+async def test_blocking_writes_leave_the_open_files_of_a_save_alone():
+    files = SimulatedFiles(WindowsDisk())
+    files.make_directory("/data")
+    offsets = OffsetCheckpoints(files, "/data")
+    saving = asyncio.ensure_future(offsets.save({ORDERS: Confirmed(8, 8)}, []))
+    await asyncio.sleep(0)
+    for offset in (5, 3):
+        offsets.lower(ORDERS, offset)
+    await saving
+    assert OffsetCheckpoints(files, "/data").find(ORDERS).recovery_point == 3
+    assert set(files.list_directory("/data")) == {MANIFEST, RECOVERY_POINT, HIGH_WATERMARK}
 
 
 async def test_a_log_missing_from_a_save_can_be_deleted_during_it(tmp_path):

@@ -11,13 +11,16 @@ from minikafka.broker.log import checkpoints
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.deletion import MAX_NAME_BYTES
 from minikafka.broker.log.files import CorruptLog, DiskFull, File, Files, StorageError
+from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.metadata.image import PartitionImage
-from minikafka.broker.replica import appending
+from minikafka.broker.replica import appending, following
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.snapshots import KEPT_SNAPSHOTS
 from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
 from minikafka.protocol.errors import ErrorCode
 
+from ...sim.files import SimulatedFiles
+from ...sim.windows_disk import WindowsDisk
 from ...support.stores import close, store_of
 from ..in_process import SetClock, as_after_kill, batch_of
 
@@ -76,6 +79,32 @@ def test_saved_epochs_are_durable_under_their_name(
     asyncio.run(store.save_epochs([partition]))
     directory = f"{tmp_path}/orders-0"
     assert calls == [f"rename to {directory}/leader-epoch-checkpoint", f"flush {directory}"]
+
+
+@pytest.mark.parametrize("flushes", [0, 1], ids=["file", "directory"])
+async def test_truncations_during_a_flush_of_the_epochs_replace_no_open_file(flushes) -> None:
+    files = SimulatedFiles(WindowsDisk(), is_instant=True)
+    files.make_directory("/data")
+    offsets = OffsetCheckpoints(files, "/data")
+    store = PartitionStore(files, "/data", SetClock(), offsets, flush="fsync", is_clean=False)
+    partition = store.open(ORDERS, CONFIG)
+    for epoch in range(4):
+        await store.save_epochs([partition])
+        send(lead(partition, epoch), epoch)
+    files.hold()
+    saving = asyncio.ensure_future(store.save_epochs([partition]))
+    await asyncio.sleep(0)
+    for _ in range(flushes):
+        files.release()
+        await asyncio.sleep(0)
+    for offset in (2, 1):
+        following.truncate_to(partition, offset)
+    while not saving.done():
+        files.release()
+        await asyncio.sleep(0)
+    await saving
+    saved = files.read_bytes(f"/data/orders-0/{checkpoints.LEADER_EPOCHS}")
+    assert checkpoints.decode_leader_epochs(saved) == [(0, 0)]
 
 
 def test_a_leader_epoch_is_known_without_records(tmp_path: Path) -> None:

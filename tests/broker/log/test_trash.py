@@ -1,0 +1,134 @@
+"""Deletions and renames on a disk with Windows' rules for open files."""
+
+import errno
+import os
+from random import Random
+
+import pytest
+
+from minikafka.broker.log.deletion import DELETED_ENDING, delete_logs
+from minikafka.broker.log.files import File, Files, StorageFailed
+from minikafka.broker.log.trash import TRASH
+
+from ...sim.crash import Way, crash
+from ...sim.disk import SimulatedDisk
+from ...sim.faults import Fault
+from ...sim.files import SimulatedFiles
+from ...sim.windows_disk import WindowsDisk, WslDisk
+
+LOG = "/data/orders-0"
+NAMES = ("0.index", "0.log", "7.log", "leader-epoch-checkpoint", "partition.metadata")
+
+
+@pytest.fixture(params=[WindowsDisk, WslDisk])
+def disk(request) -> WslDisk:
+    return request.param()
+
+
+def start(disk: SimulatedDisk) -> Files:
+    files = SimulatedFiles(disk)
+    files.make_directory("/data")
+    files.lock("/data/.lock").close()
+    return files
+
+
+def open_log(files: Files) -> list[File]:
+    files.make_directory(LOG)
+    opened = [files.open(f"{LOG}/{name}", create=True) for name in NAMES]
+    for file in opened:
+        file.append([file.path.encode()])
+    return opened
+
+
+def kills_of(disk: SimulatedDisk) -> list[SimulatedDisk]:
+    """Return a list that gets the disk as a kill would leave it, after each further operation."""
+    kills = []
+    disk.on_operation = lambda: kills.append(crash(disk, Way.KILLED, Random(1)))
+    return kills
+
+
+def contents(disk: SimulatedDisk) -> dict[str, bytes]:
+    return {path: data for path, data in disk.tree().items() if data}
+
+
+def test_the_disk_enforces_each_rule(disk):
+    held = open_log(start(disk))
+    disk.unlink(deleted := held[0].path)
+    for call, *arguments in (
+        (disk.replace, held[1].path, held[2].path),
+        (disk.replace, LOG, f"{LOG}-other"),
+        (disk.replace, deleted, f"{LOG}/other"),
+        (disk.open, deleted, os.O_CREAT),
+        (disk.unlink, deleted),
+        (disk.rmdir, LOG),
+    ):
+        with pytest.raises(PermissionError):
+            call(*arguments)
+    held[0].close()
+    assert not disk.lexists(deleted)
+
+
+def test_a_move_is_atomic_for_a_kill_after_any_step_even_of_the_next_start(disk):
+    files = start(disk)
+    held = open_log(files)
+    before, kills = contents(disk), kills_of(disk)
+    files.rename(LOG, f"{LOG}.0-stray")
+    after = {path.replace(LOG, f"{LOG}.0-stray"): data for path, data in before.items()}
+    assert contents(disk) == after
+    assert len(kills) > len(held)
+    for killed in kills:
+        again = kills_of(killed)
+        start(killed)
+        for each in (*again, killed):
+            start(each)
+            assert contents(each) == (before if each.isdir(LOG) else after)
+            assert not each.isdir(f"/data/{TRASH}")
+
+
+def test_older_releases_remove_the_trash_and_find_no_records_without_their_topic_id(disk):
+    assert TRASH.endswith(DELETED_ENDING)
+    files = start(disk)
+    held, kills = open_log(files), kills_of(disk)
+    delete_logs(files, [LOG])
+    for killed in kills:
+        SimulatedFiles(killed).remove_directory(f"/data/{TRASH}")
+        assert killed.lexists(held[-1].path) or not any(killed.lexists(each.path) for each in held)
+
+
+def test_a_log_is_created_again_while_its_deleted_files_are_open(disk):
+    files, held = start(disk), []
+    for _ in range(2):
+        held += open_log(files)
+        files.unlink(held[-1].path)
+        delete_logs(files, [LOG])
+    assert files.list_directory("/data") == [".lock", TRASH]
+    assert all(each.pread(100, 0) == each.path.encode() for each in held)
+    start(killed := crash(disk, Way.KILLED, Random(1)))
+    assert killed.listdir("/data") == [".lock"]
+
+
+def test_a_full_disk_within_a_move_stops_the_node(disk):
+    files = start(disk)
+    held = open_log(files)
+    disk.fault = Fault("rename", 2, errno.ENOSPC)
+    with pytest.raises(StorageFailed):
+        delete_logs(files, [LOG])
+    assert len(start(disk).list_directory(f"{LOG}.0-delete")) == len(held)
+
+
+def test_a_log_is_deleted_if_the_note_does_not_fit(disk):
+    files = start(disk)
+    held = open_log(files)
+    disk.capacity_bytes = disk.used_bytes()
+    delete_logs(files, [LOG])
+    assert not files.exists(LOG)
+    disk.capacity_bytes = None
+    held += open_log(files)
+    assert start(disk).list_directory(LOG) == list(NAMES)
+
+
+def test_other_disks_get_no_trash():
+    files = start(SimulatedDisk())
+    files.unlink(open_log(files)[0].path)
+    delete_logs(files, [LOG])
+    assert files.list_directory("/data") == [".lock"]
