@@ -203,7 +203,7 @@ class Greedy:
         return count, content * count
 
     def tags(self, known: dict[int, Element]) -> list[Tag]:
-        return [(tag, content()) for tag, content in sorted(known.items())] + self._tags
+        return sorted([(tag, content()) for tag, content in sorted(known.items())] + self._tags)
 
     def claim(self, count: int) -> int:
         return count
