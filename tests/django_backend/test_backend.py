@@ -296,7 +296,11 @@ def settings_with_admins():
     signals.logger.addHandler(handler)
     backend = "django.core.mail.backends.locmem.EmailBackend"
     admins = ["admin@example.com" if django.VERSION >= (6,) else ("", "admin@example.com")]
-    with override_settings(ADMINS=admins, EMAIL_BACKEND=backend):
+    if django.VERSION >= (6, 1):
+        mailing = {"MAILERS": {"default": {"BACKEND": backend}}}
+    else:
+        mailing = {"EMAIL_BACKEND": backend}
+    with override_settings(ADMINS=admins, **mailing):
         yield
     signals.logger.removeHandler(handler)
 
