@@ -108,7 +108,7 @@ class _PartitionTracker:
         self.next_sequence = 0
         """The first movement to ask for; 0 until this leader has reported one."""
         self._partition = partition
-        self._topic_id = topic_id
+        self._topic_id: str | None = topic_id
         self._movement_epoch = NO_EPOCH
         self._roles: _Roles | None = None
         self._offsets = _Offsets()
