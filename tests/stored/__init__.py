@@ -3,7 +3,8 @@
 Each release has a folder, named after its commit, with
 
     *.tar.gz       data directories that this version wrote
-    tasks-*        those with queues; test_queues, test_schedules and test_pauses say what they hold
+    tasks-*        those with queues; test_queues, test_schedules, test_pauses and
+                   test_copies_and_loss say what they hold
     manifest.json  what is in the others: topics, records, options, committed offsets
     surface.json   its public names, commands and options
 

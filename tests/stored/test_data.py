@@ -19,6 +19,7 @@ from minikafka.testing import Broker
 
 from ..support import effort
 from ..support.agreement import Cluster
+from ..support.releases import LATEST
 from ..support.waiting import DEADLINE_S, block_until
 from .archives import NO_EXPIRY, RELEASES
 from .content import confluent, read_content, read_records
@@ -32,6 +33,7 @@ ARCHIVES = effort.variants(
     "3f07961/lone-clean",
     "6793a972/cluster-clean",
     "5c02705c/cluster-clean",
+    f"{LATEST}/lone-killed",
 )
 
 

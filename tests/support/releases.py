@@ -9,7 +9,8 @@ from .checkout import ROOT
 
 WITHOUT_REPAIR = "70a12dc"
 WITHOUT_PAUSES = "6793a972"
-LATEST = "5c02705c"
+WITHOUT_QUEUE_COPIES = "5c02705c"
+LATEST = "dd8ff93f"
 
 
 def unpack(commit: str, directory: Path) -> Path:
