@@ -176,11 +176,8 @@ def running_command(
     """Start a user's command, which ends if this process is killed within the block."""
     # `Popen` would not find npm.cmd, and would prefer the Python outside a virtual environment.
     program = os.path.abspath(shutil.which(command[0]) or command[0])
-    process = subprocess.Popen([program, *command[1:]], env=environment)
-    job = _Job(_handle_of(process))
-
     process = _Command([program, *command[1:]], env=environment)
-    job = _Job(process)
+    job = _Job(_handle_of(process))
     yield process
     job.release()  # A build tool may have started a daemon.
 
