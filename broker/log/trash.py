@@ -31,8 +31,8 @@ class Trash:
 
     def __init__(self, calls: SystemCalls, data_dir: str) -> None:
         self._calls = calls
-        self._data_dir = data_dir or "."
-        self._path = f"{self._data_dir}/{TRASH}"
+        self.data_dir = data_dir
+        self._path = f"{self.data_dir}/{TRASH}"
 
     def is_needed(self, lock_name: str) -> bool:
         """Return whether deleted files keep their names on this disk while they are open."""
@@ -40,12 +40,12 @@ class Trash:
         if calls.keeps_deleted_names:
             return True
         # Under Linux, only a disk that ignores case is likely to be a Windows drive.
-        if not calls.lexists(f"{self._data_dir}/{lock_name.upper()}"):
+        if not calls.lexists(f"{self.data_dir}/{lock_name.upper()}"):
             return False
-        path = f"{self._data_dir}/{TRIAL_NAME}"
+        path = f"{self.data_dir}/{TRIAL_NAME}"
         with suppress(OSError), self._opened(path):  # A node must start on a full disk too.
             calls.unlink(path)
-            return TRIAL_NAME in calls.listdir(self._data_dir)
+            return TRIAL_NAME in calls.listdir(self.data_dir)
         return False
 
     def unlink(self, path: str) -> None:
@@ -61,7 +61,7 @@ class Trash:
     def move_directory(self, source: str, target: str) -> None:
         """Give a directory of the data directory an unused name, by moving each of its files."""
         self._ensure_directory(self._path)
-        self._calls.mkdir(f"{self._data_dir}/{target}", DIRECTORY_MODE)
+        self._calls.mkdir(f"{self.data_dir}/{target}", DIRECTORY_MODE)
         self._write_note(source, target)
         try:
             self._complete_move(source, target)
@@ -86,13 +86,13 @@ class Trash:
 
     def _resume_move(self, target: str) -> None:
         source = self._read_note(target)
-        if {source, target} <= set(self._calls.listdir(self._data_dir)):
+        if {source, target} <= set(self._calls.listdir(self.data_dir)):
             self._complete_move(source, target)
         else:  # The move had not begun, or it had ended.
             self.unlink(f"{self._path}/{target}")
 
     def _complete_move(self, source: str, target: str) -> None:
-        self._move_files(f"{self._data_dir}/{source}", f"{self._data_dir}/{target}")
+        self._move_files(f"{self.data_dir}/{source}", f"{self.data_dir}/{target}")
         self.unlink(f"{self._path}/{target}")
 
     def _move_files(self, source: str, target: str) -> None:
