@@ -91,7 +91,7 @@ class ServerProcess:
             sockets=[self._listening],
             stdin=subprocess.PIPE,
             env={**os.environ, **PYTHON_VARIABLES},
-            text=True,
+            encoding="utf-8",
         )
         self._listening.close()  # So that clients notice if the child has exited.
         if self._process.stdin is not None:

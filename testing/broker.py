@@ -226,7 +226,7 @@ class Broker(ControlledKafka):
         self._launched_s = monotonic_s()
         ownership.make_directories(self.log_file.parent)
         if self._on_line is None:
-            with open(self.log_file, "a", opener=ownership.open_file) as log:
+            with open(self.log_file, "ab", opener=ownership.open_file) as log:
                 self._process = self._new_process(log.fileno())
             return
         output, log = os.pipe()

@@ -13,9 +13,9 @@ NAME: Final = "test-clock"
 def read_ahead_s(data_dir: str | Path) -> float:
     """Return the seconds by which the clock is ahead of the real time."""
     file = Path(data_dir, NAME)
-    return float(file.read_text()) if file.exists() else 0.0
+    return float(file.read_bytes()) if file.exists() else 0.0
 
 
 def write_ahead_s(data_dir: str | Path, ahead_s: float) -> None:
     """Replace that time."""
-    Path(data_dir, NAME).write_text(str(ahead_s))
+    Path(data_dir, NAME).write_text(str(ahead_s), encoding="utf-8")

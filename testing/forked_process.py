@@ -91,7 +91,7 @@ class ForkServer:
 
     def _last_line(self) -> str:
         """Return the last line that the process has written, which names its error."""
-        text = self._log_file.read_text(errors="replace") if self._log_file.exists() else ""
+        text = self._log_file.read_text("utf-8", "replace") if self._log_file.exists() else ""
         return text.strip().rpartition("\n")[2] or "it was stopped"
 
 
@@ -125,7 +125,7 @@ class ForkedProcess:
         self._connection, stdin = socket.socketpair()
         """Nothing is sent; each side notices when the other one exits."""
         output, stdout = os.pipe()
-        self.stdout = os.fdopen(output, errors="replace")
+        self.stdout = os.fdopen(output, encoding="utf-8", errors="replace")
         message = {
             "arguments": arguments,
             "environment": dict(environment),

@@ -6,7 +6,8 @@
                 their modules, the list of packages, no function that users' tests replace
     promises    links and `path::symbol` in the documents,
                 a decision for each dependency, a change log for each version
-    systems     file names that Windows accepts, commands that zsh accepts
+    systems     file names that Windows accepts, commands that zsh accepts,
+                no question about the platform outside hosting/system, an encoding for all text
 
 import-linter checks the import rules: see .ci/imports.toml. Every check gathers all that it
 finds, so that one run tells everything; each complaint begins with file and line.
@@ -86,6 +87,11 @@ REFUSED_BY_WINDOWS = re.compile(
 QUOTED = re.compile(r"'[^']*'|\"[^\"]*\"")
 SPECIAL_IN_ZSH = re.compile(r"(^|\s)(#|=\w)|\S\[|(?<!\$)\?|(?<!/)\*")
 """At its prompt, zsh takes a comment for arguments, and refuses a pattern that matches no file."""
+KNOWS_THE_SYSTEM = re.compile(r"hosting/system/|tutorials/small_broker\.py")
+PLATFORM_CHECK = re.compile(
+    r"\b(sys\.platform|os\.name|os\.uname)\b|platform\.system\(\) (==|!=|in)"
+    r"|(has|get)attr\((os|select|signal|socket),|from (sys import .*platform|os import .*name)"
+)
 
 READERS_FILE = "my_broker.py"
 """Readers of the tutorials write this file. It is not in the repository."""
@@ -309,6 +315,43 @@ def imported_names(module: ast.Module) -> Iterator[tuple[int, str]]:
                 yield from ((node.lineno, f"{node.module}.{alias.name}") for alias in node.names)
             case ast.Attribute(value=ast.Name(id=variable)) if variable in modules:
                 yield node.lineno, f"{modules[variable]}.{node.attr}"
+
+
+def test_only_one_package_asks_for_the_platform():
+    none_of(
+        f"{name(path)}:{number}: ask hosting/system for an operation instead"
+        for path in sources()
+        if not KNOWS_THE_SYSTEM.match(name(path))
+        for number, line in lines(path)
+        if PLATFORM_CHECK.search(line)
+    )
+
+
+def test_text_files_and_pipes_have_an_encoding():
+    none_of(
+        f'{name(path)}:{node.lineno}: add encoding="utf-8"; Windows would use its code page'
+        for path in sources()
+        if ROOT / "tutorials" not in path.parents
+        for node in ast.walk(tree(path))
+        if isinstance(node, ast.Call) and uses_default_encoding(node)
+    )
+
+
+def uses_default_encoding(call: ast.Call) -> bool:
+    """Whether a call opens a file or pipe for text without an encoding, judged by its name."""
+    options = {each.arg: each.value for each in call.keywords}
+    if "encoding" in options:
+        return False
+    given = [each.value for each in (*call.args, *options.values()) if type(each) is ast.Constant]
+    mode = next((each for each in map(str, given) if re.fullmatch("[rwax][bt+]*", each)), "")
+    match call.func:
+        case ast.Name(id="open") | ast.Attribute(attr="fdopen"):
+            return "b" not in mode
+        case ast.Attribute(attr="open" | "File" | "TemporaryFile" | "NamedTemporaryFile"):
+            return bool(mode) and "b" not in mode
+        case ast.Attribute(attr="read_text" | "write_text"):
+            return "utf-8" not in given
+    return getattr(options.get("text"), "value", None) is True
 
 
 def test_doors_import_nothing_of_ours():

@@ -87,7 +87,7 @@ def place_logs(
     if not names:
         return
     root = f"{data_dir}/{DIRECTORY}/{restored[0].snapshot}"
-    description: dict[str, Any] = json.loads(Path(root, DESCRIPTION).read_text())
+    description: dict[str, Any] = json.loads(Path(root, DESCRIPTION).read_bytes())
     rows = {name: Confirmed(*description["offsets"][directory_name(name)]) for name in names}
     for name, offsets in rows.items():
         if offsets.recovery_point:

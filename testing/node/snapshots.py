@@ -134,7 +134,8 @@ async def save(node: TestedNode, body: dict[str, Any]) -> dict[str, str]:
         for partition in node.server.context.replicas.partitions.values():
             save_log(partition, f"{root}/{name}")
         has_transactions = bool(body.get("transactions") or list_open(node, {}))
-        (root / name / DESCRIPTION).write_text(json.dumps(_describe(node, has_transactions)))
+        description = json.dumps(_describe(node, has_transactions))
+        (root / name / DESCRIPTION).write_text(description, encoding="utf-8")
     return {"id": name}
 
 
@@ -255,7 +256,7 @@ def _load(node: TestedNode, name: str) -> dict[str, Any]:
     if name not in known:
         existing = ", ".join(known) or "none"
         raise NotFound(f"unknown snapshot {name!r}; existing snapshots: {existing}")
-    return json.loads(Path(node.data_dir, DIRECTORY, name, DESCRIPTION).read_text())
+    return json.loads(Path(node.data_dir, DIRECTORY, name, DESCRIPTION).read_bytes())
 
 
 def _names(node: TestedNode, pattern: str = ".*") -> list[str]:

@@ -3,6 +3,7 @@
 import select
 import socket
 import struct
+import sys
 from collections.abc import Iterator
 from types import SimpleNamespace
 
@@ -46,6 +47,8 @@ def test_no_sockets_give_no_result():
 @pytest.mark.parametrize("way", ["close", "half close", "reset"])
 def test_a_closed_connection_is_reported(ends, way):
     ours, peer = ends
+    if sys.platform == "win32":
+        ours.recv(100)  # Wine reports no end behind unread data.
     if way == "half close":
         peer.shutdown(socket.SHUT_WR)
     else:
