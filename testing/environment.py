@@ -14,9 +14,10 @@ ADDRESS_VARIABLES: Final = ("KAFKA_BOOTSTRAP_SERVERS", "BOOTSTRAP_SERVERS", BOOT
 @contextlib.contextmanager
 def variables_for(client_config: Mapping[str, str]) -> Generator[None]:
     """In a `with` block, let the variables name the cluster with this config."""
-    with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".properties") as file:
-        file.writelines(f"{name}={value}\n" for name, value in client_config.items())
-        file.flush()
+    # Windows could not open a NamedTemporaryFile a second time.
+    with tempfile.TemporaryDirectory() as directory:
+        with open(os.path.join(directory, "client.properties"), "w", encoding="utf-8") as file:
+            file.writelines(f"{name}={value}\n" for name, value in client_config.items())
         inner: dict[str, str] = dict.fromkeys(ADDRESS_VARIABLES, client_config["bootstrap.servers"])
         if os.environ.get(VARIABLE) or "security.protocol" in client_config:
             inner[VARIABLE] = file.name
