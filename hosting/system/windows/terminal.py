@@ -107,7 +107,7 @@ def is_stdout_closed() -> bool:
 
 def is_broken_pipe(error: OSError) -> bool:
     """Return whether a write to stdout raises this error after the reader has exited."""
-    if error.errno == errno.EINVAL and error.filename is None and error.winerror is None:
+    if error.errno == errno.EINVAL and error.filename is None and not error.winerror:
         return stat.S_ISFIFO(os.fstat(_STDOUT).st_mode)  # The C library has no better code.
     return isinstance(error, BrokenPipeError)
 
