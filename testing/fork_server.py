@@ -14,6 +14,10 @@ The system closes the socket when the parent exits, even by SIGKILL. Then the se
 brokers, removes their temporary directories, and exits.
 """
 
+# This code runs only if CAN_FORK, which the type check for Windows cannot know.
+# pyright: reportAttributeAccessIssue=false, reportUnknownArgumentType=false
+# pyright: reportUnknownMemberType=false, reportUnknownVariableType=false
+
 import gc
 import json
 import os

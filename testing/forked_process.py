@@ -9,6 +9,10 @@ The server starts with the first broker, and exits with this process. Brokers ar
 children, not those of this process, so that `subprocess.Popen` cannot be used.
 """
 
+# This code runs only if CAN_FORK, which the type check for Windows cannot know.
+# pyright: reportAttributeAccessIssue=false, reportUnknownArgumentType=false
+# pyright: reportUnknownMemberType=false, reportUnknownVariableType=false
+
 import atexit
 import functools
 import json

@@ -5,10 +5,9 @@ import sys
 assert sys.platform != "win32"
 
 import asyncio
-import contextlib
 import os
 import signal
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Iterable
 from typing import Final
 
 CAN_SEND_SIGNALS: bool = True
@@ -56,20 +55,6 @@ def block_signals(numbers: Iterable[int]) -> set[int]:
 def unblock_signals(numbers: Iterable[int]) -> None:
     """Undo `block_signals`."""
     signal.pthread_sigmask(signal.SIG_UNBLOCK, numbers)
-
-
-@contextlib.contextmanager
-def raising_after(limit_s: float, error: type[BaseException]) -> Generator[None]:
-    """Interrupt a block with this error if it takes too long; only in the main thread."""
-
-    def interrupt(*_: object) -> None:
-        raise error
-
-    with contextlib.ExitStack() as stack:
-        stack.callback(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, interrupt))
-        stack.callback(signal.setitimer, signal.ITIMER_REAL, 0)
-        signal.setitimer(signal.ITIMER_REAL, limit_s)
-        yield
 
 
 def signal_thread(thread_id: int, number: int) -> None:

@@ -17,6 +17,8 @@ import shutil
 import signal
 import socket
 import subprocess
+import threading
+import time
 import weakref
 from collections.abc import Generator, Mapping, Sequence
 from ctypes.wintypes import DWORD, HANDLE, LARGE_INTEGER, LPVOID
@@ -184,22 +186,37 @@ def running_command(
 
 def shell_status(returncode: int) -> int:
     """Return 130 after Ctrl-C, and otherwise the status with a sign, which `sys.exit` needs."""
-    return (
-        128 + signal.SIGINT if returncode == _CONTROL_C_EXIT else ctypes.c_int32(returncode).value
-    )
+    if returncode == _CONTROL_C_EXIT:
+        return 128 + signal.SIGINT
+    return ctypes.c_int32(returncode).value
 
 
 @contextlib.contextmanager
 def cpu_time_limit(limit_s: float) -> Generator[None]:
-    """Limit the elapsed time instead, because Windows has no timers for CPU time."""
+    """Use a timer of elapsed time, which a thread postpones while the process does not compute.
+
+    Windows has no timers of CPU time. While C code holds the global lock, all time counts.
+    """
+    end_s, is_done = time.process_time() + limit_s, threading.Event()
+
+    def left_ms() -> int:
+        return max(round((end_s - time.process_time()) * 1000), 0)
+
+    def postpone() -> None:
+        while not is_done.wait(limit_s / 10):
+            _kernel32.ChangeTimerQueueTimer(None, timer, left_ms(), 0)
+
     # The timer calls ExitProcess(OUT_OF_TIME) itself: Python code would wait for the global lock.
     timer, call = HANDLE(), (_kernel32.ExitProcess, LPVOID(OUT_OF_TIME))
-    limit_ms = round(limit_s * 1000)
-    if not _kernel32.CreateTimerQueueTimer(ctypes.byref(timer), None, *call, limit_ms, 0, 0):
+    if not _kernel32.CreateTimerQueueTimer(ctypes.byref(timer), None, *call, left_ms(), 0, 0):
         raise ctypes.WinError(ctypes.get_last_error())
+    thread = threading.Thread(target=postpone)
+    thread.start()
     try:
         yield
     finally:
+        is_done.set()
+        thread.join()
         _kernel32.DeleteTimerQueueTimer(None, timer, None)
 
 

@@ -5,11 +5,8 @@ import sys
 assert sys.platform == "win32"
 
 import asyncio
-import contextlib
 import signal
-import threading
-from collections.abc import Callable, Generator, Iterable
-from types import FrameType
+from collections.abc import Callable, Iterable
 from typing import Final
 
 CAN_SEND_SIGNALS: bool = False
@@ -59,31 +56,6 @@ def block_signals(numbers: Iterable[int]) -> set[int]:
 
 def unblock_signals(numbers: Iterable[int]) -> None:
     """Do nothing."""
-
-
-@contextlib.contextmanager
-def raising_after(limit_s: float, error: type[BaseException]) -> Generator[None]:
-    """Interrupt a block by SIGINT, which is the only signal that ends `time.sleep`."""
-    is_over = threading.Event()
-    previous = signal.getsignal(signal.SIGINT)
-
-    def expire() -> None:
-        is_over.set()
-        signal.raise_signal(signal.SIGINT)
-
-    def interrupt(number: int, frame: FrameType | None) -> None:
-        if is_over.is_set():
-            raise error
-        if callable(previous):
-            previous(number, frame)
-
-    timer = threading.Timer(limit_s, expire)
-    with contextlib.ExitStack() as stack:
-        stack.callback(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, interrupt))
-        timer.start()
-        stack.callback(timer.join)
-        stack.callback(timer.cancel)
-        yield
 
 
 def signal_thread(thread_id: int, number: int) -> None:

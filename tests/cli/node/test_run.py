@@ -160,7 +160,7 @@ def test_a_signal_before_the_command_runs_is_not_lost(
         monkeypatch.setattr(kit.Cluster, "start", interrupt(kit.Cluster.start))
     else:
         starting = SimpleNamespace(Popen=interrupt(subprocess.Popen))
-        monkeypatch.setattr("minikafka.cli.node.run.subprocess", starting)
+        monkeypatch.setattr("minikafka.hosting.system.posix.processes.subprocess", starting)
     began_s = time.monotonic()
     status = run.main(
         ["sh", "-c", f"echo began; exec sleep {DEADLINE_S:.0f}"], standalone_mode=False
