@@ -39,5 +39,10 @@ class SystemCalls:
     unlink = staticmethod(system.unlink)
     keeps_deleted_names = system.KEEPS_DELETED_NAMES
 
+    @staticmethod
+    def islink(path: str) -> bool:
+        """Return whether `path` is a symbolic link."""
+        return os.path.islink(system.extended_path(path))
+
 
 SYSTEM_CALLS = SystemCalls()

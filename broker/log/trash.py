@@ -73,7 +73,7 @@ class Trash:
     def empty(self) -> None:
         """Complete the moves and deletions of a process that was killed, and remove the trash."""
         calls = self._calls
-        if not calls.isdir(self._path):
+        if not self._is_directory(self._path):
             return
         for name in calls.listdir(self._path):
             if name.endswith(GONE_ENDING):
@@ -86,7 +86,11 @@ class Trash:
 
     def _resume_move(self, target: str) -> None:
         source = self._read_note(target)
-        if {source, target} <= set(self._calls.listdir(self.data_dir)):
+        names = self._calls.listdir(self.data_dir)
+        if all(
+            name in names and self._is_directory(f"{self.data_dir}/{name}")
+            for name in (source, target)
+        ):
             self._complete_move(source, target)
         else:  # The move had not begun, or it had ended.
             self.unlink(f"{self._path}/{target}")
@@ -105,7 +109,7 @@ class Trash:
             except FileNotFoundError:
                 continue  # A thread has deleted it.
             except PermissionError:
-                if not calls.isdir(old):
+                if not self._is_directory(old):
                     raise
                 self._ensure_directory(new)
                 self._move_files(old, new)
@@ -129,6 +133,10 @@ class Trash:
             yield descriptor
         finally:
             self._calls.close(descriptor)
+
+    def _is_directory(self, path: str) -> bool:
+        """Links do not count: they could lead to files outside the data directory."""
+        return self._calls.isdir(path) and not self._calls.islink(path)
 
     def _ensure_directory(self, path: str) -> None:
         with suppress(FileExistsError):

@@ -319,6 +319,10 @@ class SimulatedDisk:
         """Whether a directory exists."""
         return path in self._directories
 
+    def islink(self, path: str) -> bool:
+        """This disk has no symbolic links."""
+        return False
+
     def lexists(self, path: str) -> bool:
         """Whether a file or directory exists."""
         if path in self._directories:

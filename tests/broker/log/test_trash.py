@@ -132,3 +132,17 @@ def test_other_disks_get_no_trash():
     files.unlink(open_log(files)[0].path)
     delete_logs(files, [LOG])
     assert files.list_directory("/data") == [".lock"]
+
+
+@pytest.mark.posix
+@pytest.mark.parametrize("link", [TRASH, "orders-0"])
+def test_emptying_the_trash_follows_no_link(tmp_path, link):
+    data, outside = tmp_path / "data", tmp_path / "outside"
+    (data / "orders-0.0-delete").mkdir(parents=True)
+    outside.mkdir()
+    (outside / "file").touch()
+    (data / link).symlink_to(outside)
+    (data / TRASH).mkdir(exist_ok=True)
+    (data / TRASH / "orders-0.0-delete").write_text("orders-0\n")
+    Files().lock(f"{data}/.lock").close()
+    assert (outside / "file").exists()
