@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from minikafka.broker.log.deletion import DELETED_ENDING, delete_logs
-from minikafka.broker.log.files import File, Files, StorageFailed
+from minikafka.broker.log.files import DiskFull, File, Files, StorageFailed
 from minikafka.broker.log.trash import TRASH
 
 from ...sim.crash import Way, crash
@@ -125,6 +125,16 @@ def test_a_log_is_deleted_if_the_note_does_not_fit(disk):
     disk.capacity_bytes = None
     held += open_log(files)
     assert start(disk).list_directory(LOG) == list(NAMES)
+
+
+def test_a_write_that_did_not_fit_leaves_no_file_open(disk):
+    files, disk.capacity_bytes = start(disk), 0
+    with pytest.raises(DiskFull) as kept:
+        files.write_atomically("/data/vote", b"1")
+    disk.capacity_bytes = None
+    for vote in (b"2", b"3"):
+        files.write_atomically("/data/vote", vote)
+    assert files.read_bytes("/data/vote") == b"3", kept
 
 
 def test_other_disks_get_no_trash():
