@@ -30,6 +30,7 @@ Not supported: the metadata log. A voter that forgets records must not vote agai
 directory id (see `raft/metadata_log`).
 """
 
+import gc
 import os
 from contextlib import suppress
 from functools import reduce
@@ -143,6 +144,7 @@ class LogRepair:
         self._files.unlink(f"{self._data_dir}/{checkpoints.CLEAN_SHUTDOWN}")
         if self._deleted is not None:
             self._checkpoints.forget_fingerprints([self._name])
+            self._close_segments()
             run_through(erasing.erase(self._files, *self._deleted))
             self._segments = self._list_segments()
             self._damage = run_through(find_damage(self._segments, 0))
@@ -166,6 +168,11 @@ class LogRepair:
         self._checkpoints.lower(self._name, self.end_offset)
         return kept
 
+    def _close_segments(self) -> None:
+        """Forget the checked segments, because Windows cannot replace their files while open."""
+        self._segments, self._holes, self._damage, self._gap = [], {}, None, None
+        gc.collect()  # The tracebacks of errors refer to the files, and may form cycles.
+
     def _accept_gaps(self) -> CorruptLog | None:
         """Allow gaps within closed segments if they are the only damage, and return the first.
 
@@ -188,7 +195,8 @@ class LogRepair:
         self._files.unlink(f"{self._directory}/{LEADER_EPOCHS}")  # An epoch may begin in a hole.
         self._confirmed = self._confirmed._replace(checksums=None)
         self._checkpoints.update({self._name: self._confirmed})
-        holes, self._holes = self._holes, {}
+        holes = self._holes
+        self._close_segments()
         kept = [path for each in holes.items() for path in salvage.fill_holes(self._files, *each)]
         self._segments = self._list_segments()
         self._damage = run_through(find_damage(self._segments, 0))

@@ -67,6 +67,7 @@ def fill_holes(files: Files, segment: Segment, skips: Sequence[Skip]) -> list[st
                 if hole.end_offset > hole.start_offset:
                     new.append([filler(hole.start_offset, hole.end_offset, leader_epoch)])
                 position = hole.end_position
+        old.close()
     segment.rest()
     return kept
 

@@ -6,10 +6,12 @@ import pytest
 
 from minikafka import TopicPartition
 from minikafka.broker.log.files import File
+from minikafka.broker.log.repair import LogRepair
 from minikafka.broker.log.trash import TRASH
 from minikafka.broker.metadata.snapshot_file import METADATA_SNAPSHOT
 
 from .cluster import DATA_DIR
+from .files import SimulatedFiles
 from .three_nodes import ThreeNodes
 from .windows_disk import WindowsDisk, WslDisk
 
@@ -115,6 +117,18 @@ async def damage_in_deleted_records(nodes: Nodes) -> None:
     assert nodes.replica(1).log.log_end_offset == 10
 
 
+async def repair_command(nodes: Nodes) -> None:
+    await nodes.fill([1], segment_bytes="10000")
+    await nodes.admin.delete_records({ORDERS: 4})
+    await nodes.checks(6)
+    for offset, skips in ((1, False), (6, True)):
+        nodes.kill_and_flip(1, offset, 65, 1)
+        files = SimulatedFiles(nodes.machine(1).disk)
+        LogRepair(files, DATA_DIR, ("orders", 0), skips=skips).mend()
+        await nodes.start(1)
+        assert nodes.replica(1).log.log_end_offset == 10
+
+
 async def start_after_a_failed_flush(nodes: Nodes) -> None:
     await nodes.fill([1])
     nodes.machine(1).kill()
@@ -136,6 +150,7 @@ async def start_after_a_failed_flush(nodes: Nodes) -> None:
         stray_directory,
         metadata_snapshots,
         damage_in_deleted_records,
+        repair_command,
         start_after_a_failed_flush,
     ],
 )
