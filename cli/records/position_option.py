@@ -20,7 +20,7 @@ def _warn_of_missing_zone(time: datetime) -> None:
     """People paste times from log lines and the web UI, which show the local time."""
     try:
         local = time.astimezone()
-    except (ValueError, OverflowError, OSError):  # in the year 9999, or on Windows before 1970
+    except (ValueError, OverflowError, OSError):  # in the year 9999, or on Windows near 1970
         return
     if time.tzinfo is None and local.utcoffset():
         click.echo(

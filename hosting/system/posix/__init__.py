@@ -1,1 +1,4 @@
-"""Linux and macOS: clock, files, first_process, processes, signals, sockets and terminal."""
+"""Linux and macOS.
+
+clock, files, first_process, measurements, processes, signals, sockets and terminal.
+"""

@@ -1,1 +1,4 @@
-"""Windows: clock, files, loops, processes, signals, sockets and terminal."""
+"""Windows.
+
+clock, files, loops, measurements, processes, signals, sockets and terminal.
+"""

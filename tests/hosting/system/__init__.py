@@ -1,0 +1,1 @@
+"""Tests that pass on Linux, macOS and Windows alike."""
