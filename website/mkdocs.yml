@@ -126,6 +126,7 @@ nav:
           - Administration: admin-reference.md
           - Worker: worker-reference.md
           - All clients: client-reference.md
+          - Test kit: testing-reference.md
           - Schema Registry: registry.md
           - Checking histories: history.md
           - How clients behave when brokers fail: client-behaviour.md

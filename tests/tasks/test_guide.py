@@ -12,10 +12,11 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.trace import get_current_span
 from sqlalchemy import create_engine
 
+from minikafka.sync import AdminClient
 from minikafka.tasks import Job, QueueWorker, Reject
 
 from ..support.postgres import running_postgres
-from ..support.tasks_guide import GUIDE, PROGRAMS
+from ..support.tasks_guide import PROGRAMS
 from ..support.waiting import block_until
 
 
@@ -32,8 +33,18 @@ def test_the_test(app, kafka_queues, kafka_broker):
 
 
 def test_another_language_enqueues(app, kafka_queues, kafka_broker):
-    kafka_broker.produce(app["mail"].names.topic, re.search(r"```json\n(.*)", GUIDE)[1].encode())
+    page = (Path(__file__).parents[2] / "docs/tasks-reference.md").read_text()
+    kafka_broker.produce(app["mail"].names.topic, re.search(r"```json\n(.*)", page)[1].encode())
     assert kafka_queues.run(app["mail"]) == (1, 0, 0)
+
+
+def test_the_length_of_a_queue_is_known_once_a_worker_has_run(app, kafka_queues, kafka_broker):
+    with AdminClient(**kafka_broker.client_options) as admin:
+        app["welcome"].enqueue(1)
+        assert app["length"](admin, "mail") is None
+        kafka_queues.run(app["mail"])
+        app["mail"].enqueue_many(map(app["welcome"].job, range(3)))
+        block_until(lambda: app["length"](admin, "mail") == 3)
 
 
 def test_only_a_wanted_reminder_is_sent(app, kafka_queues, kafka_broker):
