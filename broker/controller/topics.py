@@ -23,8 +23,7 @@ from ..raft.records import MetadataRecord
 from .command import CommandResult
 
 if TYPE_CHECKING:
-    import re
-from random import Random
+    from random import Random
 
 MAX_PARTITIONS_PER_TOPIC = 10_000
 MIN_INSYNC_REPLICAS = "min.insync.replicas"
