@@ -2,6 +2,7 @@
 
     <!-- printed: NAME -->                 a table or listing: what PRINTED[NAME] returns
     <!-- printed: reference of NAMES -->   docstrings and options: see tests/support/reference.py
+    <!-- printed: the bold values -->      constants in a table: see tests/support/limits.py
     <!-- printed: the program above -->    what the ```python block before it prints
     <!-- printed: $ minikafka ... -->      what the command prints where the programs before it ran
     ...
@@ -46,7 +47,7 @@ import pytest
 from minikafka.broker.config import addresses
 from minikafka.broker.config.broker import GROUP_LIMITS, BrokerConfig, CoarseTimes
 from minikafka.broker.config.group import GroupConfig
-from minikafka.broker.config.options import OptionRule, option_rules, option_text, option_texts
+from minikafka.broker.config.options import OptionRule, option_rules, option_text
 from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.group.classic import group
 from minikafka.broker.metrics.families import all_families
@@ -62,14 +63,13 @@ from minikafka.cli.inspect.config import DIFFERENCES
 from minikafka.cli.node.node_options import build_config
 from minikafka.cli.node.secure import SecuredNode
 from minikafka.cli.work.worker import worker
-from minikafka.protocol.api import request_class
-from minikafka.protocol.codec import source
 from minikafka.testing.broker import Broker
 from minikafka.testing.cluster import Cluster
 from minikafka.tutorials.checks import programs
 
 from .support import reference
 from .support.commands import read_output
+from .support.limits import with_current_values
 from .support.record_path import (
     failover_path,
     fetch_path,
@@ -101,6 +101,7 @@ COMMAND = re.compile(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 COMMAND_END = re.compile(r"\n| && | \| (?=minikafka )(?![^'\n]*'$)", re.MULTILINE)
 """Between the commands of a block; a pipe in a quoted last argument is none."""
 THE_PROGRAM_ABOVE = "the program above"
+THE_BOLD_VALUES = "the bold values"
 COMMAND_START = "$ minikafka "
 REFERENCE_START = "reference of "
 OPTION_READ = re.compile(r"(?:config|options|of_topic)(?:\(\w+\))?\.(\w+)")
@@ -129,39 +130,54 @@ def permissions(requires: Permissions) -> str:
     return "; ".join(texts) or "none"
 
 
-def request_of(key: int) -> type[Any]:
-    """The request's class of an API that is served."""
-    request = request_class(key)
-    assert request is not None
-    return request
-
-
-def generated_source() -> str:
-    """The compiled form of one small message."""
-    return f"```python\n{source(request_of(22), 2).strip()}\n```"
-
-
 def node_options() -> str:
-    """The options of a node."""
-    _, _, *coarse = option_table(CoarseTimes, option_texts(CoarseTimes())).splitlines()
-    return "\n".join([option_table(BrokerConfig, option_texts(BrokerConfig())), *coarse])
+    """The options of a node, except those that `topic_options` describes."""
+    of_topics = node_options_of(TopicConfig).values()
+    rows = (
+        [f"`{name}`", option_text(rule.default), values(rule), rule.meaning + dynamic_mark(rule)]
+        for name, rule in (effective_rules(BrokerConfig) | effective_rules(CoarseTimes)).items()
+        if name not in of_topics
+    )
+    return reference.table(["option", "default", "values", "meaning"], rows)
 
 
-def inheriting_options(config_class: type) -> str:
-    """The options of a topic or a group; the default is the node's where there is one."""
-    node_names = {name: f"`{node}`" for name, node in node_options_of(config_class).items()}
-    return option_table(config_class, option_texts(config_class()) | node_names)
+def topic_options() -> str:
+    """The options of a topic, each with the node's option for its default."""
+    of_node, rows = option_rules(BrokerConfig), []
+    for name, rule in effective_rules(TopicConfig).items():
+        node = f"`{rule.inherits}`{dynamic_mark(of_node[rule.inherits])}" if rule.inherits else ""
+        rows.append([f"`{name}`", node, option_text(rule.default), values(rule), rule.meaning])
+    return reference.table(["option", "node option", "default", "values", "meaning"], rows)
 
 
-def option_table(config_class: type, defaults: dict[str, str]) -> str:
-    """One row for each option."""
-    rows = ["| option | default | values | meaning |", "|---|---|---|---|"]
-    for name, rule in option_rules(config_class).items():
-        meaning = f"*no effect:* {rule.no_effect}" if rule.no_effect else rule.meaning
-        if rule.is_dynamic and not rule.inherits:
-            meaning += " *(dynamic)*"
-        rows.append(f"| `{name}` | {defaults[name]} | {values(rule)} | {meaning} |")
-    return "\n".join(rows)
+def group_options() -> str:
+    """The options of a group; the default is the node's where there is one."""
+    rows = []
+    for name, rule in effective_rules(GroupConfig).items():
+        default = f"`{rule.inherits}`" if rule.inherits else option_text(rule.default)
+        rows.append([f"`{name}`", default, values(rule), rule.meaning])
+    return reference.table(["option", "default", "values", "meaning"], rows)
+
+
+def ineffective_options() -> str:
+    """The options without an effect, in one row for each reason."""
+    names: dict[str, list[str]] = {}
+    for config_class in BrokerConfig, TopicConfig, GroupConfig:
+        for name, rule in option_rules(config_class).items():
+            if rule.no_effect:
+                names.setdefault(rule.no_effect, []).append(f"`{name}`")
+    rows = ([", ".join(each), reason] for reason, each in names.items())
+    return reference.table(["options", "reason"], rows)
+
+
+def effective_rules(config_class: type) -> dict[str, OptionRule]:
+    """The rules of the options that have an effect."""
+    return {name: rule for name, rule in option_rules(config_class).items() if not rule.no_effect}
+
+
+def dynamic_mark(rule: OptionRule) -> str:
+    """The note for an option that can be changed while the node runs."""
+    return " *(dynamic)*" if rule.is_dynamic else ""
 
 
 def values(rule: OptionRule) -> str:
@@ -208,13 +224,10 @@ def differences() -> str:
 
 
 def command_table() -> str:
-    """The commands, each with the first line of its help and the names of its options."""
-    rows = ["| command | purpose | options |", "|---|---|---|"]
-    for name, command in commands_of(main.cli):
-        options = [each for each in command.params if isinstance(each, click.Option)]
-        names = " ".join(f"`{max(each.opts, key=len)}`" for each in options if not each.hidden)
-        rows.append(f"| `{name}` | {command.get_short_help_str(limit=200)} | {names} |")
-    return "\n".join(rows)
+    """The commands, each with the first line of its help."""
+    commands = commands_of(main.cli)
+    rows = ([f"`{name}`", each.get_short_help_str(limit=200)] for name, each in commands)
+    return reference.table(["command", "purpose"], rows)
 
 
 def commands_of(parent: click.Group, prefix: str = "") -> Iterator[tuple[str, click.Command]]:
@@ -276,11 +289,11 @@ PRINTED: dict[str, Callable[[], str]] = {
     "the decisions": decisions,
     "the source tree": source_tree,
     "the APIs served": api_table,
-    "the source of InitProducerIdRequest v2": generated_source,
     "the metrics": metrics,
     "the options of a node": node_options,
-    "the options of a topic": lambda: inheriting_options(TopicConfig),
-    "the options of a group": lambda: inheriting_options(GroupConfig),
+    "the options of a topic": topic_options,
+    "the options of a group": group_options,
+    "the options without an effect": ineffective_options,
     "the options of all clients": reference.common_table,
     "the options for TLS and SASL": reference.security_table,
     "the options of the worker": lambda: reference.command_options(worker),
@@ -303,6 +316,8 @@ def printed_parts(text: str) -> Iterator[tuple[re.Match[str], str]]:
     for part in PRINTED_PART.finditer(text):
         if part[2] == THE_PROGRAM_ABOVE:
             yield part, f"```text\n{output_of(program_above(text, part.start()))}```"
+        elif part[2] == THE_BOLD_VALUES:
+            yield part, with_current_values(part[3])
         elif part[2].startswith(COMMAND_START):
             programs = PROGRAM.findall(text, 0, part.start())
             yield part, f"```\n{part[2]}\n{output_of_command(part[2], programs)}```"
@@ -346,7 +361,7 @@ def test_everything_that_can_be_printed_is_in_a_document():
     text = "".join(document.read_text() for document in DOCUMENTS)
     printed = {part[2] for part in PRINTED_PART.finditer(text)}
     named = {name for name in printed if name.startswith((COMMAND_START, REFERENCE_START))}
-    assert printed - named == {*PRINTED, THE_PROGRAM_ABOVE}
+    assert printed - named == {*PRINTED, THE_PROGRAM_ABOVE, THE_BOLD_VALUES}
 
 
 def pages_with(pattern: re.Pattern[str]) -> list[Any]:

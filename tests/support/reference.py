@@ -50,6 +50,7 @@ INTERNAL = {
         "Task.import_path",
     ),
     *("Queue.ahandle", "Queue.cluster", "Queue.hooks", "Queue.living", "Queue.on_dead_hooks"),
+    *("count_failure", "started_workers"),
 }
 """Members of public classes that only the library itself uses."""
 FOR_THE_WORKER = re.compile(r"See `\w+Feed\.")
