@@ -62,7 +62,6 @@ from minikafka.cli.inspect.api import list_row
 from minikafka.cli.inspect.config import DIFFERENCES
 from minikafka.cli.node.node_options import build_config
 from minikafka.cli.node.secure import SecuredNode
-from minikafka.cli.work.worker import worker
 from minikafka.testing.broker import Broker
 from minikafka.testing.cluster import Cluster
 from minikafka.tutorials.checks import programs
@@ -131,32 +130,23 @@ def permissions(requires: Permissions) -> str:
 
 
 def node_options() -> str:
-    """The options of a node, except those that `topic_options` describes."""
-    of_topics = node_options_of(TopicConfig).values()
+    """The options of a node, except those that `inheriting_options` describes."""
+    inherited = (node_options_of(TopicConfig) | node_options_of(GroupConfig)).values()
     rows = (
         [f"`{name}`", option_text(rule.default), values(rule), rule.meaning + dynamic_mark(rule)]
         for name, rule in (effective_rules(BrokerConfig) | effective_rules(CoarseTimes)).items()
-        if name not in of_topics
+        if name not in inherited
     )
     return reference.table(["option", "default", "values", "meaning"], rows)
 
 
-def topic_options() -> str:
-    """The options of a topic, each with the node's option for its default."""
+def inheriting_options(config_class: type) -> str:
+    """The options of a topic or a group, each with the node's option for its default."""
     of_node, rows = option_rules(BrokerConfig), []
-    for name, rule in effective_rules(TopicConfig).items():
+    for name, rule in effective_rules(config_class).items():
         node = f"`{rule.inherits}`{dynamic_mark(of_node[rule.inherits])}" if rule.inherits else ""
         rows.append([f"`{name}`", node, option_text(rule.default), values(rule), rule.meaning])
     return reference.table(["option", "node option", "default", "values", "meaning"], rows)
-
-
-def group_options() -> str:
-    """The options of a group; the default is the node's where there is one."""
-    rows = []
-    for name, rule in effective_rules(GroupConfig).items():
-        default = f"`{rule.inherits}`" if rule.inherits else option_text(rule.default)
-        rows.append([f"`{name}`", default, values(rule), rule.meaning])
-    return reference.table(["option", "default", "values", "meaning"], rows)
 
 
 def ineffective_options() -> str:
@@ -291,12 +281,11 @@ PRINTED: dict[str, Callable[[], str]] = {
     "the APIs served": api_table,
     "the metrics": metrics,
     "the options of a node": node_options,
-    "the options of a topic": topic_options,
-    "the options of a group": group_options,
+    "the options of a topic": lambda: inheriting_options(TopicConfig),
+    "the options of a group": lambda: inheriting_options(GroupConfig),
     "the options without an effect": ineffective_options,
     "the options of all clients": reference.common_table,
     "the options for TLS and SASL": reference.security_table,
-    "the options of the worker": lambda: reference.command_options(worker),
     "the errors of the client": reference.error_table,
     "the differences from Kafka": differences,
     "the path of a produced record": produce_path,

@@ -21,8 +21,6 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-import click
-
 import minikafka
 from minikafka import AdminClient, Consumer
 from minikafka.client import errors
@@ -53,6 +51,12 @@ INTERNAL = {
     *("count_failure", "started_workers"),
 }
 """Members of public classes that only the library itself uses."""
+DESCRIBED_BY_PAGE = {"Delivery"}
+"""Classes whose methods are those of a standard class, which their page names."""
+USUAL_CONSTRUCTOR = (
+    "Check the options; raises ValueError or TypeError. `start` opens the connections."
+)
+"""docs/client-reference.md says this once for all clients."""
 FOR_THE_WORKER = re.compile(r"See `\w+Feed\.")
 """The docstring of a consumer's method that only a worker calls."""
 
@@ -83,6 +87,8 @@ def section(thing: Any) -> Iterator[str]:
     yield f"### `{node.name}`"
     yield docstring(node)
     yield field_table(thing)
+    if node.name in DESCRIBED_BY_PAGE:
+        return
     for method in methods(node):
         if method.name != "__init__":
             yield from function_section(method, thing, f"#### `{node.name}.{method.name}`")
@@ -199,7 +205,7 @@ def constructor_section(node: Function, owner: type) -> Iterator[str]:
     keyword_count = len(node.args.kwonlyargs) + bool(node.args.kwarg)
     positional = [each for each in listed[:-keyword_count] if each != "*"]
     yield f"```py\n{owner.__name__}({', '.join([*positional, '**options'])})\n```"
-    yield docstring(node).partition("\n\nArgs:")[0]
+    yield docstring(node).partition("\n\nArgs:")[0].removeprefix(USUAL_CONSTRUCTOR)
     if meanings(owner) and owner is not AdminClient:
         yield option_table(owner)
     rest = {name: each for name, each in defaults(owner).items() if name not in meanings(owner)}
@@ -292,19 +298,6 @@ def error_table() -> str:
         texts += [f"`{field}`: {text}" for _, field, text in fields(error)]
         rows.append([f"`{name}`", bases, " ".join(texts)])
     return table(["error", "subclass of", "cause"], rows)
-
-
-def command_options(command: click.Command) -> str:
-    """The options of a command, as in its help."""
-    rows = []
-    for each in command.params:
-        if isinstance(each, click.Option) and not each.hidden:
-            choices = f"{{{','.join(each.type.choices)}}}" if hasattr(each.type, "choices") else ""
-            usage = f"{max(each.opts, key=len)} {each.metavar or choices}".strip()
-            has_default = each.show_default and isinstance(each.default, int | float | str)
-            default = f" Default: {each.default}." if has_default else ""
-            rows.append([f"`{usage}`", f"{each.help}{default}"])
-    return table(["option", "meaning"], rows)
 
 
 def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
