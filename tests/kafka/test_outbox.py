@@ -12,9 +12,9 @@ from ..tasks.outbox.test_events import check_refused_events, on_sqlite
 pytestmark = [pytest.mark.long, on_sqlite]
 
 
-@pytest.fixture(scope="module")
-def shared_broker(apache_kafka):
-    with ExternalKafka(apache_kafka.bootstrap_servers) as kafka:
+@pytest.fixture
+def shared_broker(empty_kafka):
+    with ExternalKafka(empty_kafka.bootstrap_servers) as kafka:
         yield kafka
 
 

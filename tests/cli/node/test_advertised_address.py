@@ -72,8 +72,9 @@ async def test_a_producer_names_the_address_in_its_warning_and_its_error(
 
 @pytest.mark.long
 async def test_a_consumer_names_the_address_in_its_warning_and_its_error(
-    node: Broker, caplog: pytest.LogCaptureFixture
+    node: Broker, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ):
+    monkeypatch.setattr(retry_warnings, "GRACE_MS", 0)
     async with Consumer("t", group_id="g", bootstrap_servers=node.bootstrap_servers) as consumer:
         with pytest.raises(KafkaError, match="within 2500 ms") as caught:
             await consumer.getone(timeout_ms=2500)
