@@ -1,6 +1,7 @@
 """Real files and real nodes behave alike on every system."""
 
 import os
+import shutil
 import threading
 from contextlib import closing
 from pathlib import Path
@@ -76,6 +77,8 @@ async def test_a_damaged_log_is_repaired(data_dir):
         await node.create("orders")
         for value in (b"first", b"second", b"third"):
             await node.produce("orders", batch_of(value))
+    # The objects of the stopped node keep its files open, unlike a process that has ended.
+    data_dir = shutil.copytree(data_dir, data_dir.with_suffix(".copy"), copy_function=shutil.copy)
     (segment,) = data_dir.glob("orders-0/*.log")
     segment.write_bytes(segment.read_bytes().replace(b"second", b"broken"))
     assert run_process("log", "repair", "--skip", str(segment.parent)).status == 0
