@@ -40,8 +40,8 @@ class TestedNode(Node):
             amend=self._with_epochs,
             before_append=self.clock.stamp,
         )
-        files = files_for(config.data_dir, self.system_calls)
-        super().__init__(config, files=files, clock=self.clock, hooks=hooks)
+        self.files = files_for(config.data_dir, self.system_calls)
+        super().__init__(config, files=self.files, clock=self.clock, hooks=hooks)
         self.connections: OutgoingConnections | None = None
         """The connections to other nodes; None for a standalone node."""
         self.timers: GroupTimers

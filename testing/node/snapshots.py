@@ -29,7 +29,6 @@ import asyncio
 import json
 import os
 import re
-import shutil
 from collections.abc import AsyncGenerator, Iterator
 from contextlib import asynccontextmanager
 from dataclasses import asdict
@@ -54,7 +53,6 @@ from ...broker.metadata.records import (
 )
 from ...broker.raft.records import MetadataRecord, encode, from_map
 from ...broker.replica.fetcher import CLIENT_ID_END
-from ...hosting.system.files import extended_path
 from ...protocol.errors import ErrorCode
 from ..json_server import BadInput, NotFound
 from . import users
@@ -158,7 +156,11 @@ async def restore(node: TestedNode, body: dict[str, Any], name: str) -> dict[str
 def delete(node: TestedNode, body: dict[str, Any], name: str) -> None:
     """Delete a snapshot."""
     _load(node, name)
-    shutil.rmtree(extended_path(f"{node.data_dir}/{DIRECTORY}/{name}"))
+    # The broker may have a shared segment open, which `shutil` cannot always remove on Windows.
+    root = f"{node.data_dir}/{DIRECTORY}/{name}"
+    for each in node.files.list_directory(root):
+        node.files.remove_directory(f"{root}/{each}")
+    node.files.remove_directory(root)
 
 
 async def _submit(node: TestedNode, command: Command) -> int:

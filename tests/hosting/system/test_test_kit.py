@@ -28,6 +28,7 @@ def test_a_broker_is_restored_killed_paused_and_stopped(tmp_path):
         saved = broker.snapshot()
         broker.produce(topic, b"dropped")
         broker.restore(saved)
+        assert len(broker.records(topic)) == 1  # This opens a segment of the snapshot.
         broker.delete_snapshot(saved)
         broker.kill()
         assert broker.exit_status == -9
