@@ -163,10 +163,10 @@ class World:
         is_idle = leader.applied == leader.disk.records and not leader.writes
         if leader.raft.state is not State.LEADER or not is_idle:
             return
-        key = ReplicaKey(node_id, node.disk.directory_id)
-        may_replace = leader.raft.can_replace_voter(key, self.now_ms)
+        voter = ReplicaKey(node_id, node.disk.directory_id)
+        may_replace = leader.raft.can_replace_voter(voter, self.now_ms)
         image = image_of(each.value for each in leader.applied)
-        if records := admit_voter(image, self.voter_ids, key, may_replace=may_replace).records:
+        if records := admit_voter(image, self.voter_ids, voter, may_replace=may_replace).records:
             self.perform(leader, leader.raft.propose(None, tuple(records)))
 
     def admit_all(self):
@@ -323,6 +323,14 @@ class World:
         self.perform(node, node.raft.propose(handle, values))
         return handle
 
+    def ask(self, node_id, request):
+        """Give a request to a node, and return its response instead of delivering it."""
+        handle = request.sender.node_id, 0, 0
+        effects = self.raft(node_id).receive_request(handle, request, self.now_ms)
+        self.perform(self.nodes[node_id], effects)
+        self.finish_write(node_id)
+        return self.wire.pop().content
+
     def isolate(self, *node_ids):
         """Cut the connections between these nodes and the others."""
         others = set(self.nodes) - set(node_ids)
@@ -426,9 +434,14 @@ class Law:
         assert having > len(voters) // 2, "what is committed is not on a majority"
 
 
+def key(node_id):
+    """Return a node with its first disk."""
+    return ReplicaKey(node_id, f"disk-{node_id}")
+
+
 def pins(count):
     """Return the records that pin the first disks of the first `count` voters."""
-    return tuple(voter_pinned(ReplicaKey(each, f"disk-{each}")) for each in range(1, count + 1))
+    return tuple(voter_pinned(key(each)) for each in range(1, count + 1))
 
 
 def image_of(values):

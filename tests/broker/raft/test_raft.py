@@ -23,7 +23,7 @@ from minikafka.broker.raft.messages import (
 from minikafka.broker.raft.raft_log import RaftError, RaftLog
 from minikafka.broker.raft.timeouts import DEFAULT_TIMEOUTS, Timeouts
 
-from .raft_world import World
+from .raft_world import World, key
 
 ELECTION_TIMEOUT_MS = DEFAULT_TIMEOUTS.election_ms
 FETCH_TIMEOUT_MS = DEFAULT_TIMEOUTS.fetch_request_ms
@@ -173,6 +173,76 @@ def test_a_longer_log_of_an_older_epoch_is_not_elected():
     world.run(6000)
     assert world.leader() == 3
     assert world.values(1) == []
+
+
+def test_a_voter_compares_the_logs_again_after_the_pre_vote():
+    world = World()
+    world.elect(1)
+    world.isolate(3)
+    end = world.raft(3).log.end
+    world.now_ms += DEFAULT_TIMEOUTS.fetch_ms
+    assert world.ask(2, VoteRequest(1, key(3), end, is_pre_vote=True)).is_granted
+    world.propose(1, "a")
+    world.settle()
+    assert not world.ask(2, VoteRequest(2, key(3), end, is_pre_vote=False)).is_granted
+
+
+def test_a_request_for_a_vote_waits_for_the_records_that_are_being_written():
+    world = World()
+    world.elect(1)
+    world.slow_disks = True
+    world.propose(1, "a")
+    world.finish_write(1)
+    world.settle()
+    world.now_ms += DEFAULT_TIMEOUTS.fetch_ms
+    request = VoteRequest(1, key(3), world.raft(3).log.end, is_pre_vote=True)
+    assert not world.ask(2, request).is_granted
+
+
+@pytest.mark.parametrize(
+    ("epoch", "sender", "is_granted"),
+    [(2, 3, True), (1, 3, False), (2, 9, False), (3, 9, False)],
+)
+def test_only_a_voter_in_the_current_epoch_gets_a_vote(epoch, sender, is_granted):
+    world, end = World(), EpochAndOffset(0, 0)
+    world.ask(1, VoteRequest(2, key(2), end, is_pre_vote=True))
+    response = world.ask(1, VoteRequest(epoch, key(sender), end, is_pre_vote=False))
+    assert (response.epoch, response.is_granted) == (2, is_granted)
+
+
+def test_a_follower_that_missed_the_election_votes_for_no_second_leader():
+    world = World()
+    world.isolate(3)
+    world.elect(1)
+    world.heal()
+    world.run(2000)
+    assert world.raft(3).vote == Vote(1)
+    request = VoteRequest(1, key(2), world.raft(2).log.end, is_pre_vote=False)
+    assert not world.ask(3, request).is_granted
+
+
+@pytest.mark.parametrize(
+    ("epoch", "is_pre_vote", "state"),
+    [(2, False, "leader"), (1, False, "candidate"), (2, True, "candidate")],
+)
+def test_a_candidate_counts_neither_an_earlier_vote_nor_a_pre_vote(epoch, is_pre_vote, state):
+    world = World()
+    world.isolate(1)
+
+    def grant(epoch, is_pre_vote):
+        response = VoteResponse(epoch, key(2), NO_NODE, is_pre_vote, is_granted=True)
+        world.perform(world.nodes[1], world.raft(1).receive_response(0, response, world.now_ms))
+
+    for earlier_epoch in (0, 1):
+        world.stand(1)
+        grant(earlier_epoch, is_pre_vote=True)
+    grant(epoch, is_pre_vote)
+    assert world.states()[0] == state
+
+
+def test_no_election_begins_while_a_vote_is_being_written():
+    world = World(voters=1, slow_disks=True)
+    assert world.raft(1).tick(60_000) == []
 
 
 def test_a_vote_survives_a_crash():
@@ -525,6 +595,10 @@ def test_an_observer_follows_and_is_never_counted():
     assert not any(line.startswith(("4", "5")) for line in world.transcript)
 
 
+def test_the_observer_of_a_sole_voter_does_not_elect_itself():
+    assert World(voters=1, observers=1).states() == ["leader", "unattached"]
+
+
 def test_an_observer_finds_the_next_leader():
     world = World(voters=3, observers=1)
     world.elect(1)
@@ -611,6 +685,48 @@ def test_a_late_response_is_ignored():
     follower = world.raft(2)
     stale = RaftFetchResponse(1, ReplicaKey(1, "disk-1"), 1, 5, diverging=EpochAndOffset(0, 0))
     assert follower.receive_response(0, stale, world.now_ms) == []
+
+
+def test_a_repeated_response_does_not_truncate_the_records_that_came_after_it():
+    world = World()
+    world.elect(1)
+    world.isolate(1)
+    world.propose(1, "lost")
+    world.elect(2)
+    world.propose(2, "kept")
+    world.heal()
+    while not (world.wire and getattr(world.wire[0].content, "diverging", None)):
+        world.step(1, 2, 3)
+    response = world.wire[0]
+    world.settle()
+    world.wire.append(response)
+    world.deliver()
+    assert world.values(1) == ["kept"]
+
+
+def test_the_records_of_a_replaced_leader_are_not_taken():
+    world = World()
+    world.elect(1)
+    follower = world.raft(2)
+    world.ask(2, VoteRequest(2, key(3), follower.log.end, is_pre_vote=False))
+    (fetch,) = follower.tick(follower.deadline_ms())
+    response = RaftFetchResponse(1, key(1), 1, batches=(Batch(1, 1, 2, ("late",)),))
+    assert follower.receive_response(fetch.number, response, world.now_ms) == []
+
+
+def test_a_follower_knows_how_far_it_lags_only_from_its_current_leader():
+    """A node that wrongly thought it had caught up would act on outdated metadata."""
+    world = World()
+    follower = world.raft(2)
+    assert follower.leader_high_watermark == UNKNOWN_OFFSET
+    world.elect(1)
+    world.nodes[2].is_full = True
+    world.propose(1, "a")
+    world.run(1000)
+    assert (follower.log.high_watermark, follower.leader_high_watermark) == (1, 2)
+    world.nodes[2].is_full = False
+    world.ask(2, VoteRequest(2, key(3), follower.log.end, is_pre_vote=False))
+    assert follower.leader_high_watermark == UNKNOWN_OFFSET
 
 
 def test_batches_that_do_not_fit_are_not_taken():
@@ -730,6 +846,19 @@ def test_proposals_of_one_write_fail_together_and_those_after_it_do_not():
 
 
 def test_a_leader_that_cannot_write_its_first_record_resigns():
+    """Otherwise the log would begin without the initial records."""
+    world = World(voters=1, slow_disks=True, initial_records=("founded",))
+    world.finish_write(1)
+    assert world.leader() == 1
+    world.nodes[1].is_full = True
+    world.finish_write(1)
+    assert world.leader() is None
+    world.nodes[1].is_full = world.slow_disks = False
+    world.run(2000)
+    assert world.applied(1) == ["founded"]
+
+
+def test_a_node_that_cannot_save_its_vote_is_not_elected():
     world = World()
     world.nodes[1].is_full = True
     world.stand(1)

@@ -2,10 +2,11 @@
 
 import pytest
 
-from minikafka.broker.raft.messages import ReplicaKey
-from minikafka.broker.raft.voters import NO_DISK, has_vote
+from minikafka.broker.raft.messages import Batch, EpochAndOffset, ReplicaKey, VoteRequest
+from minikafka.broker.raft.records import VoterRemoved
+from minikafka.broker.raft.voters import NO_DISK, has_vote, voter_pinned
 
-from .raft_world import World, pins
+from .raft_world import World, key, pins
 
 
 def cluster(voters=3):
@@ -138,3 +139,62 @@ def test_two_empty_nodes_elect_no_leader():
     world.boot(1)
     assert not commits(world, "b")
     assert world.values(1) == ["a"]
+
+
+def stands(world, node_id):
+    """Return whether a node asks for votes when it hears no more from the leader."""
+    world.isolate(node_id)
+    world.stand(node_id)
+    return world.states()[node_id - 1] == "prospective"
+
+
+def test_a_node_that_has_lost_its_disk_supports_no_candidate_with_an_empty_log():
+    world = World()
+    assert stands(world, 3)
+    swap(world, 3, "new")
+    assert not stands(world, 3)
+    assert not world.ask(3, VoteRequest(1, key(2), EpochAndOffset(0, 0), False)).is_granted
+    assert world.ask(3, VoteRequest(2, key(1), EpochAndOffset(1, 1), False)).is_granted
+
+
+@pytest.mark.parametrize("named", [1, 3])
+def test_a_node_does_not_stand_while_its_log_names_only_the_former_sole_voter(named):
+    world = World()
+    world.crash(2)
+    world.nodes[2].disk.append([Batch(1, 0, named, pins(named))])
+    world.boot(2)
+    assert stands(world, 2) == (named == 3)
+
+
+def test_a_follower_does_not_stand_after_it_has_fetched_its_removal():
+    """A candidate counts its own vote without a check."""
+    world = cluster()
+    world.propose(1, VoterRemoved(voter_id=3))
+    while world.raft(3).is_voter:
+        world.deliver()
+    assert not stands(world, 3)
+
+
+def test_a_leader_that_resigns_while_it_writes_its_removal_does_not_stand():
+    world = cluster()
+    world.slow_disks = True
+    world.propose(1, VoterRemoved(voter_id=1))
+    world.perform(world.nodes[1], world.raft(1).write_hangs(world.now_ms))
+    world.finish_write(1)
+    assert world.leader() is None
+    assert not stands(world, 1)
+
+
+def test_a_follower_does_not_stand_after_its_admission_is_truncated():
+    world = World(5, initial_records=pins(4))
+    world.elect(1)
+    world.isolate(1, 5)
+    world.propose(1, voter_pinned(key(5)))
+    world.settle()
+    world.crash(1)
+    world.elect(2)
+    world.heal()
+    assert world.raft(5).is_voter
+    while world.raft(5).is_voter:
+        world.step(2, 3, 4, 5)
+    assert not stands(world, 5)

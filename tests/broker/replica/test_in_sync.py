@@ -265,3 +265,24 @@ def test_replicas_come_and_go_within_a_leader_epoch() -> None:
 
 def test_the_minimum_isr_is_limited_to_the_number_of_replicas() -> None:
     assert Leader().in_sync.effective_min_isr(5) == 3
+
+
+def test_a_follower_that_has_lost_records_is_removed_after_the_pending_proposal() -> None:
+    """The controller may have accepted that one, so its new member must still count."""
+    leader = Leader((1, 2))
+    leader.fetch(3, 10)
+    leader.in_sync.propose_removal(2)
+    assert leader.proposal.isr == (1, 2, 3)
+    leader.answer()
+    leader.in_sync.propose_removal(2)
+    assert leader.proposal.isr == (1, 3)
+
+
+def test_a_follower_that_fetches_but_never_catches_up_leaves() -> None:
+    leader = Leader()
+    for offset in (4, 5, 6):
+        leader.now_ms += MAX_LAG_MS
+        leader.fetch(2, 10)
+        leader.fetch(3, offset)
+    leader.shrink()
+    assert leader.proposal.isr == (1, 2)

@@ -69,6 +69,55 @@ def test_a_rejection_counts_for_its_epoch_until_the_second_expiration() -> None:
     assert producers.check(header_of(1, 1, 8)) is ErrorCode.NONE
 
 
+@pytest.mark.parametrize("producer_id", [0, 1])
+@pytest.mark.parametrize(("epoch", "sequence"), [(0, 5), (1, 0)])
+def test_the_rejection_of_an_earlier_batch_or_a_newer_epoch_replaces_the_one_before(
+    producer_id: int, epoch: int, sequence: int
+) -> None:
+    producers = Producers()
+    producers.note_rejected(header_of(producer_id, 0, 7))
+    producers.note_rejected(header_of(producer_id, epoch, sequence))
+    assert producers.check(header_of(producer_id, epoch, sequence)) is ErrorCode.NONE
+    following = header_of(producer_id, epoch, sequence + 1)
+    assert producers.check(following) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+
+
+def test_a_later_required_sequence_does_not_replace_an_earlier_one() -> None:
+    producers = Producers()
+    producers.note_rejected(header_of(1, 0, 7))
+    producers.begin_at(8, (1, 0), is_rejected=True)
+    assert producers.check(header_of(1, 0, 8)) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+
+
+def test_a_stored_batch_is_not_required_again_after_its_producer_has_expired() -> None:
+    producers, first = Producers(), header_of(1, 0, 0)
+    producers.note_rejected(first)
+    producers.append(first, 0, NOW_MS)
+    producers.commit()
+    producers.note_rejected(first)  # A late copy.
+    producers.expire(NOW_MS + 1)
+    assert producers.check(header_of(1, 0, 1)) is ErrorCode.NONE
+
+
+def test_a_failed_batch_stays_required_after_the_write_of_another_producer() -> None:
+    producers = Producers()
+    producers.append(header_of(1, 0, 7), 0, NOW_MS)
+    producers.rollback()
+    producers.append(header_of(2, 0, 0), 0, NOW_MS)
+    producers.commit()
+    assert producers.check(header_of(1, 0, 8)) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+
+
+def test_a_table_knows_all_producers_until_one_is_displaced(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("minikafka.broker.replica.producers.MAX_PRODUCERS", 1)
+    producers = filled(0)
+    assert not producers.has_forgotten
+    producers.replay(header_of(2, 0, 0, offset=1), NOW_MS)
+    assert producers.has_forgotten
+
+
 def test_the_last_five_are_duplicates_and_the_sixth_is_out_of_order() -> None:
     producers = filled(*range(8))
     for sequence in range(3, 8):
@@ -316,6 +365,51 @@ def test_a_failed_write_leaves_transactions_as_they_were() -> None:
     assert producers.unstable == {0: OPEN}
     assert producers.first_unstable_offset(100) == 0
     assert [producer_id for producer_id, _ in producers.items()] == [1]
+
+
+def test_a_failed_write_does_not_open_a_transaction_that_has_ended_before() -> None:
+    producers = Producers()
+    producers.append(transactional(1, 0), 0, NOW_MS)
+    producers.end_transaction(transactional(1, 1), COMMIT, NOW_MS)
+    producers.commit()
+    producers.end_transaction(transactional(2, 2), ABORT, NOW_MS)
+    producers.rollback()
+    assert [producers.first_unstable_offset(each) for each in (1, 2)] == [0, None]
+
+
+def test_a_marker_ends_the_admission_and_a_late_confirmation_does_not_renew_it() -> None:
+    """A late batch of the aborted transaction would become part of the next one."""
+    producers, batch = Producers(), transactional(1, 0)
+    before = producers.find(1)
+    producers.admit((1, 0), before)
+    assert producers.is_admitted(batch)
+    producers.end_transaction(transactional(1, 0), ABORT, NOW_MS)
+    producers.admit((1, 0), before)
+    assert not producers.is_admitted(batch)
+
+
+def test_an_ordinary_batch_is_refused_inside_a_transaction() -> None:
+    producers = Producers()
+    producers.append(transactional(1, 0), 0, NOW_MS)
+    assert producers.check(header_of(1, 0, 1)) is ErrorCode.INVALID_TXN_STATE
+
+
+def test_a_marker_with_a_new_epoch_also_fences_batches_without_sequences() -> None:
+    producers = Producers()
+    assert producers.check_epoch(transactional(1, 0)) is ErrorCode.NONE
+    producers.end_transaction(transactional(1, 0, epoch=1), ABORT, NOW_MS)
+    assert producers.check_epoch(transactional(1, 1)) is ErrorCode.INVALID_PRODUCER_EPOCH
+    assert producers.check_epoch(transactional(1, 1, epoch=1)) is ErrorCode.NONE
+
+
+def test_a_producer_expires_by_the_later_of_its_last_marker_and_its_last_batch() -> None:
+    producers = Producers()
+    producers.replay_marker(transactional(1, 0, epoch=1), ABORT, 100, 0)
+    producers.expire(100)
+    assert producers.check(header_of(1, 0, 0)) is ErrorCode.INVALID_PRODUCER_EPOCH
+    producers.replay(header_of(1, 1, 0, offset=1), 200)
+    producers.expire(200)
+    assert isinstance(producers.check(header_of(1, 1, 0)), SentBatch)
 
 
 def test_a_snapshot_has_the_transactions_that_are_open_at_its_offset() -> None:
