@@ -146,7 +146,7 @@ REPAIRED_FILES: Final = _counter(
 )
 VERIFIED_BYTES: Final = _counter(
     "log_logmanager_verifiedbytes",
-    "work of the background pass; a batch counts as at least 1 KiB; not in Kafka",
+    "work of the background pass; a batch counts as at least 4 KiB; not in Kafka",
 )
 VERIFICATION_PASSES: Final = _counter(
     "log_logmanager_verificationpasses", "completed background passes; not in Kafka"
