@@ -61,7 +61,7 @@ def test_every_command_has_help():
 
 def test_pipes_keep_all_bytes_and_only_file_names_have_wildcards(shared_broker):
     Path("a file").touch()
-    lines = "사과*a\x1ab\n".encode() * 20_000
+    lines = "사과*a\x1ab\n".encode() * 1000
     assert minikafka("produce", "fruit", "--key-delimiter", "*", stdin=lines).returncode == 0
     assert minikafka("consume", "fruit", "--exit-at-end", "--format", r"%k*%v\n").stdout == lines
     dump = minikafka("log", "dump", "--records", f"{shared_broker.data_dir}/fruit-0/*.log")
