@@ -481,7 +481,7 @@ def test_the_file_of_a_cluster_node_is_valid(tmp_path: Path):
     page = (ROOT / "docs/production.md").read_text()
     [text] = TOML.findall(page)
     file = tmp_path / "minikafka.toml"
-    [voters] = re.findall(r"# on each machine\necho '(voters = .*)'", page)
+    [voters] = re.findall(r"on each machine -->\n```sh\necho '(voters = .*)'", page)
     file.write_text(text + voters)
     SecurityDirectory(tmp_path / "security").create()
     config = SecuredNode(build_config({"data.dir": str(tmp_path)}, {}, str(file))).config

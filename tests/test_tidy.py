@@ -444,7 +444,6 @@ def test_commands_in_documents_can_be_pasted_into_zsh():
     none_of(
         f"{name(path)}:{number}: zsh, the shell of macOS, misreads {found[0].strip()!r}"
         for path in documents()
-        if path.name not in ("production.md", "upgrading.md")
         for number, command in typed_commands(path)
         if (found := SPECIAL_IN_ZSH.search(QUOTED.sub("_", command)))
     )

@@ -32,8 +32,8 @@ ROOT = Path(__file__).parents[2]
 PAGE, OPERATIONS, UPGRADING = (
     (ROOT / f"docs/{name}.md").read_text() for name in ("production", "operations", "upgrading")
 )
-BLOCK = re.compile(r"```\w+\n(?:# (/\S+)\n|# (on each machine)\n)?(.*?)```", re.DOTALL)
-"""Groups: the file, or nothing for commands; whether it is for each machine; the text."""
+BLOCK = re.compile(r"(<!-- on each machine -->\n)?```\w+\n(?:# (/\S+)\n)?(.*?)```", re.DOTALL)
+"""Groups: whether it is for each machine; the file, or nothing for commands; the text."""
 PORTS = (9092, 9090, 9093, 9404, 9405, 9406, 8000)
 PORT = re.compile(r"((?<=:)|(?<=--port ))\d{4,5}\b")
 ADMIN = "var/lib/minikafka/security/client.properties"
@@ -86,7 +86,7 @@ class Machines:
         self.follow_text(section(title, page))
 
     def follow_text(self, page: str, roots: Sequence[Path] = ()) -> None:
-        for file, is_for_each, text in BLOCK.findall(page):
+        for is_for_each, file, text in BLOCK.findall(page):
             for root in self.roots if is_for_each else roots or [self.first]:
                 if file:
                     self.write(root, file, text)

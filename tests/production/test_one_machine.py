@@ -62,7 +62,7 @@ def machines(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
 
 def test_the_set_up_takes_at_most_15_commands():
     blocks = BLOCK.findall(section("Set up"))
-    assert sum(len(text.splitlines()) for file, _, text in blocks if not file) <= 15
+    assert sum(len(text.splitlines()) for _, file, text in blocks if not file) <= 15
 
 
 def test_a_request_becomes_a_job(machines: Machines):
@@ -82,12 +82,12 @@ def test_systemd_accepts_the_units(machines: Machines):
 
 
 def test_systemd_sends_no_sigterm_to_the_programs_of_jobs():
-    units = [text for file, _, text in BLOCK.findall(PAGE) if file.endswith("worker.service")]
+    units = [text for _, file, text in BLOCK.findall(PAGE) if file.endswith("worker.service")]
     assert ["\nKillMode=mixed\n" in each for each in units] == [True, True]
 
 
 def test_systemd_reports_a_missing_program_and_repeats_no_wrong_usage():
-    units = [text for file, _, text in BLOCK.findall(PAGE) if file.endswith(".service")]
+    units = [text for _, file, text in BLOCK.findall(PAGE) if file.endswith(".service")]
     wanted = {"Type=exec", "RestartPreventExitStatus=2"}
     assert [wanted <= {*each.splitlines()} for each in units] == [True] * 4
 
