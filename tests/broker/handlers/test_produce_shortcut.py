@@ -11,9 +11,9 @@ from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.protocol.errors import ErrorCode
 
-from ....support.parts import parts_of
-from ....support.waiting import DEADLINE_MS
-from ...in_process import RawClient, ServedNode, SetClock, batch_of, produce_request, serving
+from ...support.parts import parts_of
+from ...support.waiting import DEADLINE_MS
+from ..in_process import RawClient, ServedNode, SetClock, batch_of, produce_request, serving
 
 BATCHES = [
     batch_of(b"a"),
