@@ -48,7 +48,7 @@ class Child:
         self._module = module
         self._settings = settings
         self._log = log
-        self._process: Popen[bytes] | None = None
+        self._process: Popen[Any] | None = None
 
     async def start(self) -> str:
         """Start the process, and return the text of its `say_ready`; raises ChildFailed."""
