@@ -78,7 +78,7 @@ def test_a_running_node_repairs_its_metadata_log(tmp_path):
         with Path(one.data_dir, "__cluster_metadata-0", f"{0:020}.log").open("r+b") as file:
             file.seek(70)
             file.write(b"damage")
-        block_until(lambda: "has copied the metadata" in one.log)
+        block_until(lambda: "repaired offsets" in one.log)
         wait_until_in_sync(cluster)
         cluster.brokers[2].kill()
         write(cluster, [b"later"])
