@@ -6,7 +6,7 @@
 
 `network.reactions.PRODUCE` has the reaction to each error. A retry sends the same bytes, so that
 the broker recognises the batch. After some errors the broker may have written the batch: a lost
-connection, a timeout, too few replicas *after* the append.
+connection, a timeout, too few replicas *after* the append, a change of the leader.
 
 A batch that is not delivered within `delivery_timeout_ms` fails with KafkaTimeout; it may have been
 written anyway. Each broker has at most MAX_REQUESTS requests in flight. Responses are processed in
@@ -67,6 +67,7 @@ _IN_DOUBT: Final = frozenset(
         ErrorCode.NETWORK_EXCEPTION,
         ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
         ErrorCode.KAFKA_STORAGE_ERROR,
+        ErrorCode.NOT_LEADER_OR_FOLLOWER,  # The leader may have changed after the append.
     }
 )
 MAX_SHARED_REQUEST_BYTES: Final = 8 << 20

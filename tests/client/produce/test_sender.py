@@ -312,6 +312,22 @@ async def test_an_undeliverable_batch_times_out_with_a_reason(scripted):
             await producer.send_and_wait("t", b"1")
 
 
+@pytest.mark.parametrize(
+    ("code", "is_in_doubt"),
+    [
+        (ErrorCode.NOT_LEADER_OR_FOLLOWER, True),
+        (ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND, True),
+        (ErrorCode.NOT_ENOUGH_REPLICAS, False),
+    ],
+)
+async def test_an_error_that_can_follow_the_append_leaves_a_doubt(scripted, code, is_in_doubt):
+    scripted.handlers[PRODUCE] = produce_with(code)
+    async with producer_of(scripted) as producer:
+        await producer.send("t", b"1")
+        [batch] = producer._running.accumulator.batches()
+    assert (batch.attempts, batch.is_in_doubt) == (2, is_in_doubt)
+
+
 def hang_up_above(limit_bytes: int) -> Callable[[ProduceRequest], Any]:
     """Return a Produce handler that closes the connection as for a request that is too large."""
 
