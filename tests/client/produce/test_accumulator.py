@@ -21,6 +21,7 @@ from minikafka.client.produce.accumulator import (
     Accumulator,
     AccumulatorSettings,
     ProducerBatch,
+    record_bytes,
 )
 from minikafka.protocol.records import crc_matches, iterate, read_header
 from minikafka.protocol.topic_partition import TopicPartition
@@ -78,11 +79,24 @@ def fill(accumulator: Accumulator, *values: bytes) -> None:
         accumulator.close_open()
 
 
+def split_in_two(accumulator: Accumulator) -> None:
+    """Let the broker refuse a batch as too large; its second part has room for more records."""
+    for value in (b"x" * 400, b"small"):
+        add(accumulator, value)
+    accumulator.split(accumulator.take(T0))
+
+
 def test_records_are_added_to_a_batch_until_it_is_full():
     accumulator = make()
     results = [add(accumulator, b"x" * 30) for _ in range(5)]
     assert results == [BATCH_OPENED, ADDED, ADDED, BATCH_FULL, ADDED]
     assert [batch.record_count for batch in accumulator.batches()] == [3, 2]
+
+
+def test_a_delivery_gets_the_event_loop_that_reports_its_outcome():
+    accumulator = Accumulator(make().settings, loop := object())
+    add(accumulator, b"x")
+    assert [batch.delivery.loop for batch in accumulator.batches()] == [loop]
 
 
 def test_a_batch_is_ready_after_its_linger_time():
@@ -112,6 +126,23 @@ def test_a_full_buffer_has_no_room_until_a_batch_is_delivered():
     accumulator.acknowledge(batch)
     assert accumulator.buffered_bytes == 0
     assert add(accumulator, b"x" * 100) == BATCH_OPENED
+
+
+def test_a_full_buffer_takes_a_record_for_which_the_caller_has_found_room():
+    accumulator = make(buffer_memory_bytes=50)
+    add(accumulator, b"x" * 100)  # An empty buffer takes any record.
+    accumulator.append("t", 0, 1000, None, b"y", (), lambda: 0, has_room=True)
+    assert [values_of(batch) for batch in accumulator.batches()] == [[b"x" * 100, b"y"]]
+
+
+@pytest.mark.parametrize("headers", [[], [("n" * 100, b"h" * 500), ("empty", None)]])
+@pytest.mark.parametrize(("key", "value"), [(b"k" * 100, None), (None, b"v" * 100)], ids="kv")
+def test_the_size_limit_counts_key_value_and_headers(key, value, headers):
+    size_bytes = record_bytes(key, value, headers)
+    record = "t", 0, 1000, key, value, headers, lambda: 0
+    assert size_bytes > (700 if headers else 100)
+    assert make(max_record_bytes=size_bytes).append(*record)[0] != TOO_LARGE
+    assert make(max_record_bytes=size_bytes - 1).append(*record)[0] == TOO_LARGE
 
 
 def test_a_record_above_the_batch_size_has_its_own_batch():
@@ -253,6 +284,16 @@ def test_an_out_of_order_batch_behind_a_retry_keeps_its_number():
     assert not accumulator.needs_producer_id
 
 
+def test_a_batch_stays_in_doubt_after_a_refusal_until_it_loses_its_number():
+    accumulator = make_known()
+    fill(accumulator, b"1")
+    accumulator.retry(accumulator.take(T0), 0, in_doubt=True)
+    accumulator.retry(batch := accumulator.take(T0), 0, in_doubt=False)
+    assert batch.is_in_doubt
+    accumulator.out_of_order(accumulator.take(T0), 0)
+    assert not batch.is_in_doubt
+
+
 def test_a_batch_keeps_its_number_and_its_doubt_behind_a_retry_despite_a_later_gap():
     accumulator = make_known()
     fill(accumulator, b"1", b"2", b"3")
@@ -329,6 +370,62 @@ def test_a_dropped_batch_of_the_last_epoch_requires_a_new_producer_id():
     assert (header.producer_id, header.producer_epoch, header.base_sequence) == (8, 0, 0)
 
 
+def test_a_new_producer_id_waits_for_the_outcome_of_each_numbered_batch():
+    accumulator = make_known()
+    fill(accumulator, b"in doubt", b"never sent")
+    accumulator.retry(batch := accumulator.take(T0), 0, in_doubt=True)
+    accumulator.give_up_id(drops_numbers=False)
+    assert not accumulator.needs_producer_id
+    assert accumulator.take(T0) is batch
+    assert accumulator.ready(0) == [], "no further batch gets the old id"
+    accumulator.acknowledge(batch)
+    assert accumulator.needs_producer_id
+
+
+def test_another_cluster_takes_the_numbers_of_all_batches_except_those_in_flight():
+    accumulator = make_known()
+    fill(accumulator, b"1", b"2")
+    waiting, in_flight = accumulator.take(T0), accumulator.take(T0)
+    accumulator.retry(waiting, 0, in_doubt=True)
+    accumulator.give_up_id(drops_numbers=True)
+    assert (waiting.has_number, in_flight.has_number) == (False, True)
+
+
+def test_a_producer_id_stays_given_up_after_a_dropped_batch():
+    accumulator = make_known()
+    fill(accumulator, b"1")
+    batch = accumulator.take(T0)
+    accumulator.give_up_id(drops_numbers=False)
+    accumulator.fail(batch)
+    assert accumulator.needs_producer_id
+
+
+def test_a_transaction_does_not_continue_after_a_dropped_batch():
+    accumulator = make_known(is_transactional=True)
+    fill(accumulator, b"1", b"2")
+    accumulator.fail(accumulator.take(T0))
+    assert accumulator.has_gap
+    assert accumulator.ready(0) == []
+    assert not accumulator.needs_producer_id, "it has to abort first"
+
+
+def test_a_gapless_producer_sends_nothing_after_a_batch_that_expired_unsent():
+    accumulator = make_known(is_gapless=True)
+    fill(accumulator, b"expires")
+    add(accumulator, b"follows", now_ms=500)
+    assert len(accumulator.expire(1000)) == 1
+    assert accumulator.ready(1000) == []
+
+
+@pytest.mark.parametrize("is_gapless", [True, False])
+def test_only_a_gapless_producer_holds_back_the_part_after_a_refused_one(is_gapless):
+    accumulator = make(batch_size_bytes=1000, is_gapless=is_gapless)
+    split_in_two(accumulator)
+    accumulator.fail(accumulator.take(T0))
+    assert [batch.has_number for batch in accumulator.batches()] == [not is_gapless]
+    assert accumulator.ready(0) == ([] if is_gapless else [T0])
+
+
 def test_a_dropped_batch_does_not_delay_other_partitions():
     accumulator = make_known()
     fill(accumulator, b"1", b"2")
@@ -370,6 +467,23 @@ def test_parts_count_as_batches_for_the_in_flight_limit():
     assert accumulator.ready(0) == []
     accumulator.acknowledge(first)
     assert accumulator.ready(0) == [T0]
+
+
+def test_the_in_flight_limit_counts_the_parts_before_a_new_batch():
+    accumulator = make_known(batch_size_bytes=1000)
+    split_in_two(accumulator)
+    fill(accumulator, b"3", b"4", b"5", b"6")
+    for _ in range(MAX_IN_FLIGHT):
+        assert accumulator.ready(0) == [T0]
+        accumulator.take(T0)
+    assert accumulator.ready(0) == []
+
+
+def test_a_record_after_a_split_is_not_added_to_an_encoded_part():
+    accumulator = make_known(batch_size_bytes=1000)
+    split_in_two(accumulator)
+    add(accumulator, b"new")
+    assert [values_in(accumulator.take(T0)) for _ in range(3)][1:] == [[b"small"], [b"new"]]
 
 
 def test_batches_after_a_split_are_smaller():

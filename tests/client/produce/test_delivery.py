@@ -86,6 +86,18 @@ async def test_records_of_a_split_batch_get_the_offsets_of_their_parts():
     assert deliveries[4].result() == RecordMetadata("t", 2, 71, 104)
 
 
+async def test_each_part_of_a_batch_that_was_split_twice_reports_its_own_records():
+    batch, reported = batch_of(5), list[BatchDelivery]()
+    batch.loop, batch.on_done = asyncio.get_running_loop(), reported.append
+    batch.cancel(2)
+    first, second = batch.split([2, 3])
+    for part in first, *second.split([1, 2]):
+        part.succeed(50, -1)
+    assert [part.first_index for part in reported] == [0, 2, 3]
+    assert [part.cancelled for part in reported] == [set(), {0}, set()]
+    assert {part.loop for part in reported} == {batch.loop}
+
+
 def deliveries(count: int = 3) -> tuple[BatchDelivery, list[Delivery]]:
     """Return a pending batch, and the deliveries of its records."""
     batch = batch_of(count)
