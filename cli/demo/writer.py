@@ -45,6 +45,13 @@ class Writer:
 
     async def run(self, options: Mapping[str, Any]) -> None:
         """Send all records with a producer that has these options; raises Failure if one failed."""
+        try:
+            await self._send_all(options)
+        finally:
+            # After Ctrl-C, the client would log each failure that nobody has looked at.
+            self._in_flight.count_answered()
+
+    async def _send_all(self, options: Mapping[str, Any]) -> None:
         ledger = self._ledger
         window = min(MAX_IN_FLIGHT, self._record_count // IN_FLIGHT_SHARE)
         async with Producer(**options) as producer:
