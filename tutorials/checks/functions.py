@@ -391,7 +391,8 @@ CHECKS: Final[dict[int, Sequence[Callable[[Any], None]]]] = {
 
 def _main(chapter: str, file: str, timeout_s: str) -> None:
     # The limit also covers the exit, at which Python waits for the file's threads.
-    faulthandler.dump_traceback_later(float(timeout_s), exit=True, file=Path(STACKS).open("wb"))  # noqa: SIM115
+    stacks = open(STACKS, "wb")  # noqa: SIM115
+    faulthandler.dump_traceback_later(float(timeout_s), exit=True, file=stacks)
     with open(RESULTS, "w", buffering=1, encoding="utf-8") as results:
         _run_checks(int(chapter), Path(file), results)
 
