@@ -519,3 +519,12 @@ def test_the_work_for_a_new_producer_does_not_grow_with_the_open_transactions(
         assert count < len(producers) < 2 * count
 
     assert count_lines(lambda: replay(400)) < 5 * count_lines(lambda: replay(100))
+
+
+def test_a_repeated_rejection_counts_as_recent_when_the_table_is_full(monkeypatch) -> None:
+    monkeypatch.setattr("minikafka.broker.replica.producers.MAX_PRODUCERS", 2)
+    producers = Producers()
+    for producer_id in 1, 2, 1, 3:
+        producers.note_rejected(header_of(producer_id, 0, 5))
+    assert producers.check(header_of(1, 0, 6)) is not ErrorCode.NONE
+    assert producers.check(header_of(2, 0, 6)) is ErrorCode.NONE
