@@ -102,8 +102,7 @@ class Broker(ControlledKafka):
         """The URL of the test port since the last start; see testing/node/port.py."""
         self._test_port: JsonClient | None = None
         self.is_paused = False
-        has_test_port = has_test_port or not environment
-        self._program = ["-m", f"{__package__}.node"] if has_test_port else [str(CHILD)]
+        self._wants_test_port = has_test_port
         self._unreachable: list[int] = []
         self.before_launch: Callable[[], None] = lambda: None
         """Called before each start; a cluster provides the files of --secure with it."""
@@ -340,8 +339,10 @@ class Broker(ControlledKafka):
             return ForkedProcess(self.command, variables, log, directory)
         if not CAN_FORK:  # Elsewhere, brokers stop cleanly after this process has exited.
             atexit.register(self._stop_at_exit)
+        has_test_port = self._wants_test_port or not self.environment
+        program = ["-m", f"{__package__}.node"] if has_test_port else [str(CHILD)]
         return ChildProcess(
-            ["-P", *self._program, *self.command],
+            ["-P", *program, *self.command],
             stdin=subprocess.PIPE,  # See child.py.
             stdout=subprocess.PIPE,
             stderr=log,
