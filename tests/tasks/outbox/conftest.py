@@ -4,7 +4,6 @@ import pytest
 
 from minikafka.tasks import Job
 
-from ...django_backend import settings  # noqa: F401 - before anything imports a model
 from .fixtures import app as app
 from .fixtures import servers as servers
 

@@ -7,6 +7,7 @@ import pytest
 from minikafka.tasks.outbox import courier, relay, sweeper
 from minikafka.tasks.sending import close_senders
 
+from ...django_backend import settings  # noqa: F401 - before anything imports a model
 from ...django_backend.project import calls
 from .applications import AlchemyApplication, DjangoApplication
 from .servers import Servers
