@@ -19,7 +19,7 @@ growth, come on top.
 A batch gets the next sequence number of its partition when it is taken for the first time (KIP-98).
 It is encoded then, and every retry sends the same bytes with the same producer id, epoch and
 sequence number: so the broker recognises a batch that it already has. Only a batch that the broker
-has certainly not written can get another number, or be split.
+has certainly not written can get another number.
 
 A broker remembers five batches of a producer, and accepts any first number from a producer that it
 does not know. Two rules make that safe:
@@ -56,6 +56,10 @@ In three cases, both steps concern all partitions, and `needs_producer_id` or `h
 A batch that the broker refuses as too large is split, and its parts share its sequence numbers
 (KIP-126). They, and all later batches of the partition, have at most half the refused size. Sizes
 are those before compression, so no estimate of the compression ratio is needed.
+
+The broker may have written the whole batch before its limit was lowered. It then refuses the parts
+as out of order, and they fail (`may_be_written_whole`). If an earlier record has failed, its gap
+explains that refusal too. The parts then get new numbers, and may be written twice after all.
 
 A BatchDelivery does not refer to its batch, so a delivery that the user keeps does not hold the
 records in memory. When its last reference is gone, failed records whose error was never retrieved
@@ -135,6 +139,7 @@ class ProducerBatch:
         "delivery",
         "encoded",
         "is_in_doubt",
+        "is_part_in_doubt",
         "is_too_large",
         "last_error",
         "leader",
@@ -177,6 +182,8 @@ class ProducerBatch:
         """The error of the last attempt."""
         self.is_in_doubt = False
         """Whether the broker may have written it without acknowledging it."""
+        self.is_part_in_doubt = False
+        """Whether it has its sequence numbers from a batch that was split while in doubt."""
         self.is_too_large = False
         """Whether it is known to exceed the limit of its topic; see `size_limits`."""
 
@@ -211,17 +218,17 @@ class ProducerBatch:
     def drop_number(self) -> None:
         """Drop the sequence number of a batch that the broker has certainly not written."""
         self.base_sequence = NO_SEQUENCE
-        self.is_in_doubt = False
+        self.is_in_doubt = self.is_part_in_doubt = False
 
 
 class _Queue:
     """The batches of one partition, oldest first."""
 
     __slots__ = (
+        "acknowledged_count",
         "batch_size_bytes",
         "batches",
         "has_gap",
-        "is_known",
         "may_close_gap",
         "next_sequence",
         "numbered_count",
@@ -243,11 +250,11 @@ class _Queue:
         self.next_sequence = 0
         self.numbered_count = 0
         """How many batches have got a sequence number in this epoch."""
-        self.is_known = False
-        """Whether the broker has acknowledged a batch of this epoch."""
+        self.acknowledged_count = 0
+        """How many of them the broker has acknowledged."""
         self.has_gap = False
         self.may_close_gap = False
-        """Whether a delayed request may still write a batch that has expired in this epoch."""
+        """Whether the broker may have, or still get, a batch that was given up in this epoch."""
 
 
 class Accumulator:
@@ -395,7 +402,7 @@ class Accumulator:
 
     def acknowledge(self, batch: ProducerBatch) -> None:
         """Remove a batch that the broker has written."""
-        self._queues[batch.topic, batch.partition].is_known = True
+        self._queues[batch.topic, batch.partition].acknowledged_count += 1
         self._remove(batch)
 
     def retry(self, batch: ProducerBatch, at_ms: int, *, in_doubt: bool) -> None:
@@ -429,12 +436,19 @@ class Accumulator:
         """
         return batch.is_in_doubt and self._queues[batch.topic, batch.partition].may_close_gap
 
+    def may_be_written_whole(self, part: ProducerBatch) -> bool:
+        """Return whether a part that is refused as out of order must not get another number.
+
+        If no earlier batch is missing, the broker has probably written it before the split.
+        """
+        queue = self._queues[part.topic, part.partition]
+        return part.is_part_in_doubt and queue.acknowledged_count >= part.ordinal
+
     def split(self, batch: ProducerBatch) -> None:
         """Replace a batch that the broker refused as too large by smaller ones (KIP-126).
 
         It must have at least two records. The parts take its place in the queue and share its
-        sequence numbers, so later batches keep theirs. The broker must have refused any earlier
-        attempt with an unknown outcome as well.
+        sequence numbers, so later batches keep theirs.
         """
         queue = self._queues[batch.topic, batch.partition]
         place = queue.batches.index(batch)
@@ -445,7 +459,7 @@ class Accumulator:
         if batch.has_number:
             self._share_sequence(queue, batch, parts)
         for number, (part, delivery) in enumerate(zip(parts, deliveries, strict=True)):
-            part.delivery = delivery
+            part.delivery, part.is_in_doubt = delivery, batch.is_in_doubt
             self.buffered_bytes += part.size_bytes
             queue.batches.insert(place + number, part)
 
@@ -481,6 +495,7 @@ class Accumulator:
         for number, part in enumerate(parts):
             part.encode(self._producer_id, queue.producer_epoch, sequence)
             part.ordinal = batch.ordinal + number
+            part.is_part_in_doubt = batch.is_in_doubt
             sequence = (sequence + part.record_count) & MAX_SEQUENCE
 
     def fail(self, batch: ProducerBatch) -> None:
@@ -495,6 +510,11 @@ class Accumulator:
             for each in queue.batches:
                 if not each.attempts:
                     each.drop_number()
+
+    def give_up(self, batch: ProducerBatch) -> None:
+        """Remove a batch whose outcome may be unknown; see `may_be_written_late`."""
+        self._queues[batch.topic, batch.partition].may_close_gap |= batch.is_in_doubt
+        self.fail(batch)
 
     def _note_gap(self, queue: _Queue) -> None:
         """Let no batch of the partition, or of the producer, get a number in this epoch."""
@@ -513,8 +533,7 @@ class Accumulator:
         expired: list[ProducerBatch] = []
         for queue in self._filled_queues():
             while (batch := _first_not_in_flight(queue)) and batch.deadline_ms <= now_ms:
-                queue.may_close_gap |= batch.is_in_doubt
-                self.fail(batch)
+                self.give_up(batch)
                 expired.append(batch)
         return expired
 
@@ -585,7 +604,7 @@ class Accumulator:
         if not self.settings.is_idempotent:
             return oldest.state is not IN_FLIGHT
         ordinal = batch.ordinal if batch.has_number else queue.numbered_count
-        window = MAX_IN_FLIGHT if queue.is_known else 1
+        window = MAX_IN_FLIGHT if queue.acknowledged_count else 1
         return not oldest.has_number or ordinal - oldest.ordinal < window
 
     def _remove(self, batch: ProducerBatch) -> None:

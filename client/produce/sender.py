@@ -444,11 +444,9 @@ class Sender:
             case Reaction.ACCEPT:
                 self._deliver(batch, result.base_offset, result.log_append_time_ms)
             case Reaction.RENUMBER if self._accumulator.may_be_written_late(batch):
-                message = (
-                    f"{batch.record_count} records for {batch.topic}-{batch.partition} may have "
-                    "been written, and cannot be sent again: an earlier batch has expired"
-                )
-                self._fail_refused(batch, KafkaTimeout(message))
+                self._give_up(batch, "an earlier batch has expired, or its outcome is unknown")
+            case Reaction.RENUMBER if self._accumulator.may_be_written_whole(batch):
+                self._give_up(batch, "their batch now exceeds the topic's max.message.bytes")
             case Reaction.RENUMBER if batch.has_number:
                 self._accumulator.out_of_order(batch, self._retry_at_ms(batch))
             case Reaction.SPLIT if batch.record_count > 1:
@@ -484,6 +482,15 @@ class Sender:
         batch.delivery.succeed(base_offset, append_time_ms)
         self._append_waiting()
         self.progress.fire()
+
+    def _give_up(self, batch: ProducerBatch, reason: str) -> None:
+        """Fail a batch that another sequence number could duplicate."""
+        message = (
+            f"{batch.record_count} records for {batch.topic}-{batch.partition} may have been "
+            f"written, and cannot be sent again: {reason}"
+        )
+        self._accumulator.give_up(batch)
+        self._fail(batch, KafkaTimeout(message))
 
     def _fail_refused(self, batch: ProducerBatch, error: KafkaError) -> None:
         self._accumulator.fail(batch)

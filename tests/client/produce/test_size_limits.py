@@ -5,9 +5,10 @@ import asyncio
 import pytest
 
 from minikafka import AdminClient, NewTopic, Producer
+from minikafka.client.administration.configs import ConfigResource
 from minikafka.client.network.retry_warnings import RetryWarnings
 from minikafka.protocol.errors import MessageTooLarge, NetworkException, UnknownTopicOrPartition
-from minikafka.transport.errors import LargeRequestLost
+from minikafka.transport.errors import KafkaTimeout, LargeRequestLost
 
 from ...support.waiting import DEADLINE_S, until
 
@@ -47,6 +48,40 @@ async def test_a_record_at_the_limit_of_its_topic_survives_lost_connections(shar
         with pytest.raises(MessageTooLarge):
             await producer.send_and_wait(topic, value + b"x")
     assert [len(each.value) for each in shared_broker.records(topic)] == [len(value)]
+
+
+@pytest.mark.parametrize("count_before", [0, 1])
+async def test_a_written_batch_is_not_repeated_in_parts_after_the_limit_was_lowered(
+    shared_broker, admin, count_before
+):
+    topic, faults = f"lowered-{count_before}", shared_broker.faults
+    values = [bytes(size) for size in (400, 401, 402, 2000, 403, 404)]
+    async with producer_of(shared_broker, retry_backoff_ms=10) as producer:
+        for _ in range(count_before):
+            await producer.send_and_wait(topic, b"before")
+        with faults.disconnect("Produce", when="after") as fault:
+            sent = await producer.send_many(topic, values)
+            await until(lambda: fault.fired > 1)
+            await admin.alter_configs({ConfigResource.topic(topic): {"max.message.bytes": "1000"}})
+        results = await asyncio.gather(*sent, return_exceptions=True)
+        await producer.send_and_wait(topic, b"after")
+    stored = [each.value for each in shared_broker.records(topic)]
+    assert stored[count_before:] == [*values, b"after"]
+    assert {type(each) for each in results} == {KafkaTimeout, MessageTooLarge}
+
+
+@pytest.mark.parametrize("place", [0, 3, 6])
+async def test_a_lost_batch_that_was_always_too_large_is_written_in_parts(shared_broker, place):
+    topic, values = f"always-{place}", [bytes(size) for size in range(400, 406)]
+    shared_broker.create_topic(topic, configs={"max.message.bytes": "1000"})
+    async with producer_of(shared_broker, retry_backoff_ms=10) as producer:
+        await producer.send_and_wait(topic, b"before")
+        with shared_broker.faults.disconnect("Produce", when="after", count=1):
+            sent = await producer.send_many(topic, [*values[:place], bytes(2000), *values[place:]])
+            with pytest.raises(MessageTooLarge):
+                await sent.pop(place)
+            await asyncio.gather(*sent)
+    assert [each.value for each in shared_broker.records(topic)] == [b"before", *values]
 
 
 async def test_a_record_survives_with_a_warning_if_its_limit_cannot_be_read(
