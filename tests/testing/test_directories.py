@@ -3,6 +3,7 @@
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import DEFAULT, Mock
 
 import pytest
 
@@ -64,3 +65,12 @@ def test_a_removed_directory_is_replaced(tmp_path: Path):
     )
     subprocess.run([sys.executable, "-c", program], env={"TMPDIR": str(tmp_path)}, check=True)
     assert list(tmp_path.iterdir()) == []
+
+
+def test_a_new_directory_that_another_process_has_claimed_first_is_replaced(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+):
+    claim = Mock(wraps=directories.claim_directory, side_effect=[BlockingIOError, DEFAULT])
+    monkeypatch.setattr(directories, "claim_directory", claim)
+    directory = directories.locked_directory(tmp_path, "test-")
+    assert [each.args == (directory,) for each in claim.call_args_list] == [False, True]

@@ -40,3 +40,13 @@ def test_a_name_is_shortened_if_the_ending_makes_it_too_long(tmp_path):
     delete_logs(PromptFiles(), [directory])
     assert os.listdir(tmp_path) == []
     assert len(DELETED_ENDING) < MAX_NAME_BYTES
+
+
+def test_the_next_start_removes_a_segment_whose_deletion_was_interrupted(tmp_path, monkeypatch):
+    monkeypatch.setattr(Files, "in_background", lambda *_: None)
+    log = Log.open(Files(), str(tmp_path), LogOptions())
+    append(log, 1000)
+    log.segments[0].delete()
+    [left] = tmp_path.glob("*.deleted")
+    Log.open(PromptFiles(), str(tmp_path), LogOptions())
+    assert not left.exists()

@@ -137,6 +137,24 @@ def test_a_write_that_did_not_fit_leaves_no_file_open(disk):
     assert files.read_bytes("/data/vote") == b"3", kept
 
 
+def test_a_failed_rename_is_not_replaced_by_a_move():
+    files = start(disk := SimulatedDisk())
+    open_log(files)
+    disk.fault = Fault("rename", 0, errno.EIO)
+    with pytest.raises(StorageFailed):
+        files.rename(LOG, f"{LOG}.0-stray")
+    assert files.list_directory("/data") == [".lock", "orders-0"]
+
+
+def test_an_incomplete_note_does_not_move_a_log_with_a_shorter_name(disk):
+    files = start(disk)
+    open_log(files)
+    for name in (TRASH, "orders-0-1.0-delete"):
+        files.make_directory(f"/data/{name}")
+    files.write_atomically(f"/data/{TRASH}/orders-0-1.0-delete", b"orders-0")
+    assert start(disk).list_directory(LOG) == list(NAMES)
+
+
 def test_other_disks_get_no_trash():
     files = start(SimulatedDisk())
     files.unlink(open_log(files)[0].path)

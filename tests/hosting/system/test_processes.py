@@ -27,6 +27,14 @@ try:
 except KeyboardInterrupt:
     print(child.communicate(b"still running"))
 """
+WORK_AFTER_LIMIT = """
+import time
+from minikafka.hosting.system.processes import cpu_time_limit
+with cpu_time_limit(0.2):
+    end_s = time.process_time() + 0.4
+while time.process_time() < end_s:
+    sum(range(100_000))
+"""
 ENDLESS_MATCH = """
 import re
 from minikafka.hosting.system.processes import cpu_time_limit
@@ -88,3 +96,7 @@ def test_a_directory_has_one_user_at_a_time(tmp_path):
         claim_directory(tmp_path)
     os.close(first)
     os.close(claim_directory(tmp_path))
+
+
+def test_the_time_limit_ends_with_its_block():
+    assert ChildProcess(["-Pc", WORK_AFTER_LIMIT]).wait() == 0
