@@ -8,6 +8,7 @@ import sys
 
 assert sys.platform == "win32"
 
+import _winapi
 import contextlib
 import ctypes
 import errno
@@ -96,6 +97,11 @@ def _handle_of(process: Any) -> HANDLE:
     return HANDLE(process._handle)
 
 
+def _terminate(process: Any, status: int) -> None:
+    with contextlib.suppress(PermissionError):  # It has exited.
+        _winapi.TerminateProcess(process._handle, status)
+
+
 class ChildProcess(subprocess.Popen[Any]):
     """A process of this Python, with imitations of POSIX's signals and exit statuses."""
 
@@ -135,7 +141,7 @@ class ChildProcess(subprocess.Popen[Any]):
 
     def kill(self) -> None:
         """Kill the process, unless it has exited."""
-        _kernel32.TerminateProcess(_handle_of(self), _KILLED)
+        _terminate(self, _KILLED)
 
     def kill_group(self) -> None:
         """Kill the process and its descendants."""
@@ -168,7 +174,7 @@ def open_shared_socket(text: str) -> socket.socket:
 class _Command(subprocess.Popen[bytes]):
     def send_signal(self, sig: int) -> None:
         """End the command as if it had no handler for the signal."""
-        _kernel32.TerminateProcess(_handle_of(self), 128 + sig)
+        _terminate(self, 128 + sig)
 
 
 @contextlib.contextmanager

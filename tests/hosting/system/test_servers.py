@@ -9,6 +9,8 @@ from urllib.request import Request, urlopen
 
 import pytest
 
+from minikafka.broker.log.files import Files, StorageError
+
 from ...support.console import Console
 from ...support.waiting import DEADLINE_S, block_until
 
@@ -52,6 +54,14 @@ def open_ports(program: Console) -> list[int]:
     return list(filter(is_open, ports))
 
 
+def is_free(lock: Path) -> bool:
+    try:
+        Files().lock(str(lock)).close()
+    except StorageError:
+        return False
+    return True
+
+
 def assert_stops_cleanly(program: Console) -> None:
     program.press_ctrl_c()
     assert program.finish() == 0, program.output
@@ -80,7 +90,10 @@ def test_the_children_of_a_killed_cluster_end(folder):
     with minikafka(folder, "cluster", "--nodes", "1", "--port", "0", "--ui", ANY_PORT) as cluster:
         cluster.read_until("web UI")
         cluster.kill()
-        block_until(lambda: not open_ports(cluster))
+        # Wine may keep their ports open (see .ci/wine.py).
+        cluster.finish()  # The web UI writes to the same pipe.
+        (lock,) = folder.rglob(".lock")
+        block_until(lambda: is_free(lock))
 
 
 def test_ctrl_c_ends_a_command_and_its_secured_broker(folder):

@@ -8,6 +8,7 @@ import pytest
 from minikafka.testing import Broker
 
 from ...support.console import Console
+from ...support.user_tests import run_pytest
 from ...support.waiting import block_until
 
 pytestmark = pytest.mark.slow
@@ -18,6 +19,27 @@ broker = Broker().start()
 broker.pause()
 print("paused", flush=True)
 input()
+"""
+USER_TESTS = """
+from minikafka.tasks import Queue, current_job
+
+chores, hours = Queue("chores"), []
+
+@chores.task
+def report():
+    hours.append(current_job().run_after.hour)
+
+report.schedule(cron="0 6 * * *", timezone="Asia/Seoul")
+
+def test_a_schedule(kafka_queues, kafka_broker):
+    assert kafka_queues.run(chores).done == 0
+    kafka_broker.clock.advance(days=1)
+    assert kafka_queues.run(chores).done == 1
+    assert hours == [21]  # in UTC
+
+def test_a_cluster(kafka_cluster):
+    kafka_cluster.produce("orders", b"first")
+    assert len(kafka_cluster.records("orders")) == 1
 """
 
 
@@ -48,3 +70,8 @@ def test_no_directory_remains_after_a_killed_run_and_a_normal_one(tmp_path):
     with Console(command, env=variables) as normal:
         assert normal.communicate("\n")[0] == "paused\n"
     block_until(lambda: not list(tmp_path.iterdir()), lambda: list(tmp_path.rglob("*")))
+
+
+def test_the_fixtures_run_a_schedule_and_a_cluster(tmp_path):
+    output = run_pytest(tmp_path, USER_TESTS)
+    assert "2 passed in" in output, output
