@@ -4,12 +4,13 @@ import ctypes
 import mmap
 import os
 import platform
-import resource
 import time
 from collections import defaultdict
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
+
+from minikafka.hosting.system.sockets import raise_descriptor_limit
 
 BUSY_CORES: Final = 0.15
 """If other programs use more CPU time than this share of one core, the machine is busy."""
@@ -36,8 +37,7 @@ def describe() -> str:
 
 def prepare() -> None:
     """Allow many open files, and adopt orphans, so that their CPU time counts as ours."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    raise_descriptor_limit()
     ctypes.CDLL(None).prctl(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 

@@ -3,8 +3,9 @@
 import gc
 import logging
 import signal
+import sys
 import warnings
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,7 @@ from hypothesis import settings
 
 from minikafka import NewTopic
 from minikafka.client.network import retry_log
-from minikafka.hosting.system.sockets import raise_descriptor_limit
+from minikafka.hosting.system.sockets import new_loop, new_node_loop, raise_descriptor_limit
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 
@@ -37,6 +38,13 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(tiers)
     signal.signal(signal.SIGINT, signal.default_int_handler)
     raise_descriptor_limit()  # Nodes also run in this process, and macOS starts with 256.
+
+
+if sys.platform == "win32":
+
+    def pytest_asyncio_loop_factories(item: pytest.Item) -> dict[str, Callable[[], object]]:
+        """Use the loop of nodes, except for the registry, which starts processes."""
+        return {"windows": new_loop if item.path.parent.name == "registry" else new_node_loop}
 
 
 @pytest.hookimpl(wrapper=True)

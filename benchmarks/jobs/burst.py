@@ -1,6 +1,5 @@
 """The sender of `minikafka lab burst`, which starts its own workers."""
 
-import resource
 from dataclasses import asdict
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -15,6 +14,8 @@ def send(pipe: Connection, plan: Plan, bootstrap: str, directory: Path) -> dict[
 
     SIGTERM ends the workers too.
     """
+    import resource  # Windows lacks it, and imports this file for tests.
+
     before_s = process_time()
     report = run_until_terminated(Burst(plan, bootstrap, directory).measure())
     workers = resource.getrusage(resource.RUSAGE_CHILDREN)

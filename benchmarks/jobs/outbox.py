@@ -7,7 +7,6 @@ from multiprocessing.connection import Connection
 from typing import Final, NamedTuple
 
 import sqlalchemy as sa
-import uvloop
 
 JOBS_AT_ONCE: Final = 10
 LIST_LENGTH: Final = 1000
@@ -152,6 +151,8 @@ def commit_evenly(pipe: Connection, place: Place, count: int, per_second: int) -
 
 def note_starts(pipe: Connection, place: Place, count: int) -> None:
     """Send a message at the first job, and the start times of all jobs after the last."""
+    import uvloop  # Windows lacks it, and imports this file for tests.
+
     starts_s: dict[int, float] = {}
 
     async def job(number: int) -> None:
@@ -164,6 +165,8 @@ def note_starts(pipe: Connection, place: Place, count: int) -> None:
 
 def drain(pipe: Connection, place: Place, count: int, limit_s: float) -> None:
     """Send the jobs per second since the worker's start, when all have run or the time is over."""
+    import uvloop  # Windows lacks it, and imports this file for tests.
+
     done = 0
 
     async def job(number: int) -> None:

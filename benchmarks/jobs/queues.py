@@ -14,8 +14,7 @@ from functools import partial
 from multiprocessing.connection import Connection as Pipe
 from typing import Final, NamedTuple
 
-import uvloop
-
+from minikafka.hosting.system.sockets import new_loop
 from minikafka.tasks import Queue, QueueWorker
 
 TEXT: Final = "x" * 100
@@ -60,7 +59,7 @@ class Minikafka:
         self._queue = Queue(queue.name, share=share, bootstrap_servers=queue.address)
         self._task = self._queue.task(name="task")(_function(queue, handler))
         self.enqueue, self.aenqueue = self._task.enqueue, self._task.aenqueue
-        self.loop = uvloop.new_event_loop()
+        self.loop = new_loop()
 
     def enqueue_list(self, enqueued_s: float, text: str) -> None:
         self._queue.enqueue_many(self._task.job(enqueued_s, text) for _ in range(LIST_LENGTH))
@@ -120,7 +119,7 @@ class Taskiq:
 
         self._broker = RedisStreamBroker(f"redis://{queue.address}", queue.name)
         self.aenqueue = self._broker.task(task_name="task")(_function(queue, handler)).kiq
-        self.loop = uvloop.new_event_loop()
+        self.loop = new_loop()
         self.loop.run_until_complete(self._broker.startup())
 
     def enqueue(self, enqueued_s: float, text: str) -> None:

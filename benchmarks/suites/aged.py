@@ -36,6 +36,7 @@ from typing import Final, TypeAlias
 from minikafka import TopicPartition
 from minikafka.broker.coordinator.registry import INTERNAL_TOPICS
 from minikafka.broker.share.state import SharePartitionKey
+from minikafka.hosting.system.signals import SIGKILL
 from minikafka.protocol.api.fetch import FetchResponse
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
 from minikafka.protocol.api.list_groups import ListGroupsRequest, ListGroupsResponse
@@ -85,7 +86,7 @@ def _age(cluster: Cluster, effort: Effort) -> None:
         for topic in TOPICS:
             connection.create_topic(topic, 1)
     wait_for(_has_internal_topics, cluster)
-    stop_all(cluster, signal.SIGKILL)
+    stop_all(cluster, SIGKILL)
     age(cluster.nodes[1].data_dir, history, int(time.time() * 1000) - HOUR_MS)
     start_all(cluster)
     _delete_events(cluster, effort, DELETED_SHARE)
@@ -274,7 +275,7 @@ SUITE: Final = Suite(
     [AGED, YOUNG, KAFKA],
     [
         _case("start", partial(_start, signal.SIGTERM), YOUNG, KAFKA),
-        _case("start after `kill -9`", partial(_start, signal.SIGKILL), YOUNG, KAFKA),
+        _case("start after `kill -9`", partial(_start, SIGKILL), YOUNG, KAFKA),
         _case("broker CPU of raw fetches, by batch size", _fetch, KAFKA),
         _case("list and describe all groups", _describe_groups, YOUNG, KAFKA),
         _case("commands for monitoring", partial(_once, operations.monitor), YOUNG),

@@ -3,8 +3,8 @@
 The load of a trial would not show the last two, so they use topics of their own.
 """
 
-import resource
 import shutil
+import sys
 import time
 from collections.abc import Iterator, Mapping
 from functools import partial
@@ -82,6 +82,8 @@ def stay_away_during_compaction(trial: ClusterTrial) -> None:
 
 def reject_a_first_batch(trial: ClusterTrial) -> None:
     """A leader's disk has no room for librdkafka's first batch, but for the second one."""
+    import resource  # Windows lacks it, and imports this file for tests.
+
     leader = trial.leader()
     topic = _create_topic(trial, sorted(trial.cluster.brokers, key=lambda each: each != leader))
     values = [b"0" * (ROOM_BYTES + 1), *(b"%d" % each * (ROOM_BYTES - 1000) for each in (1, 2, 3))]
@@ -117,7 +119,7 @@ RARE_FAULTS: Mapping[str, Fault] = {
         replace_the_leaders_disk,
         replace_the_controllers_disk,
         stay_away_during_compaction,
-        *([reject_a_first_batch] if hasattr(resource, "prlimit") else []),  # Only Linux has it.
+        *([reject_a_first_batch] if sys.platform == "linux" else []),  # It needs prlimit.
     )
 }
 

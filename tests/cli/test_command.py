@@ -9,10 +9,12 @@ from minikafka.cli import command
 
 
 @pytest.mark.usefixtures("sighup")
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGHUP"])
+@pytest.mark.posix
 def test_a_signal_cancels_the_work_and_a_second_one_does_not_stop_its_clean_up(
-    number: signal.Signals,
+    name: str,
 ) -> None:
+    number = signal.Signals[name]
     events: list[str] = []
 
     async def work() -> None:

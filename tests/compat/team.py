@@ -13,6 +13,8 @@ from pathlib import Path
 
 from confluent_kafka import Producer
 
+from minikafka.hosting.system.signals import SIGCONT, SIGKILL, SIGSTOP
+
 from .group_worker import EAGER
 from .ownership import Event, Finding, judge
 
@@ -21,9 +23,9 @@ SESSION_MS = 6_000
 ROOT = Path(__file__).parent.parent.parent
 
 _NOTES = {
-    signal.SIGKILL: "killed",
-    signal.SIGSTOP: "paused",
-    signal.SIGCONT: "resumed",
+    SIGKILL: "killed",
+    SIGSTOP: "paused",
+    SIGCONT: "resumed",
     signal.SIGTERM: "asked to leave",
 }
 
@@ -70,7 +72,7 @@ class Worker:
         """Kill it if it lives, and read its last words."""
         self.join()
         if self.process.poll() is None:
-            self.signal(signal.SIGKILL)
+            self.signal(SIGKILL)
         self.process.wait()
         self._reader.join(10.0)
 

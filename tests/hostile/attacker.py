@@ -13,8 +13,10 @@ import sys
 from collections import Counter
 from random import Random
 
+from minikafka.hosting.system.sockets import raise_descriptor_limit
+
 from .attacks import ATTACKS, Attack, Target
-from .peer import Tally, raise_file_limit
+from .peer import Tally
 
 NICE = 10
 DATA_TOPIC, GOOD_TOPIC, OPEN_TOPIC, COMPACTED_TOPIC = "data", "good", "open", "compacted"
@@ -53,7 +55,7 @@ async def attack(target: Target, kinds: list[Attack], seconds: float) -> Tally:
 def main(port: str, control_port: str, seconds: str, seed: str, *kinds: str) -> None:
     """Attack, and say what came of it."""
     os.nice(NICE)
-    raise_file_limit()
+    raise_descriptor_limit()
     target = Target(
         ("127.0.0.1", int(port)),
         DATA_TOPIC,

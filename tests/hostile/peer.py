@@ -8,7 +8,6 @@ Nothing is buffered or repaired in between: what an attack sends is what the nod
 """
 
 import asyncio
-import resource
 import socket
 import struct
 from collections import Counter
@@ -123,9 +122,3 @@ class Peer:
     def _closed(self) -> NoReturn:
         self._tally["closed"] += 1
         raise Closed
-
-
-def raise_file_limit() -> None:
-    """As many sockets as this user may have."""
-    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))

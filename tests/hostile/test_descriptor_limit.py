@@ -1,8 +1,8 @@
 """At the limit of open files: new connections are refused, and who is there is served."""
 
 import re
-import resource
 import socket
+import sys
 
 import pytest
 
@@ -20,8 +20,10 @@ LIMIT = 80
 SOCKETS = 120
 
 
-@pytest.mark.skipif(not hasattr(resource, "prlimit"), reason="only Linux limits another process")
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux limits another process")
 def test_more_sockets_than_files_may_be_open_harm_nobody_who_is_there(tmp_path):
+    import resource
+
     node = Broker(data_dir=tmp_path / "node-1", environment={"NOT_FORKED": "1"})
     node.launch()
     resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (LIMIT, LIMIT))  # before Python has started

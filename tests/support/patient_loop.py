@@ -9,14 +9,15 @@ from a process that stood still. If data comes from another process or thread, t
 therefore slow, and a deadline can take several times as long.
 """
 
-import asyncio
 import selectors
-import time
+
+from minikafka.hosting.system.clock import monotonic_s
+from minikafka.hosting.system.sockets import Selector, SelectorLoop
 
 TURN_S = 0.001
 
 
-class PatientLoop(asyncio.SelectorEventLoop):
+class PatientLoop(SelectorLoop):
     """An event loop whose clock stops while the process stands still."""
 
     def __init__(self) -> None:
@@ -31,7 +32,7 @@ class PatientLoop(asyncio.SelectorEventLoop):
         self._clock.blocked_s += seconds
 
 
-class _TimedSelector(selectors.DefaultSelector):
+class _TimedSelector(Selector):
     """The selector of the loop: it knows how long the loop has waited, and for what."""
 
     def __init__(self) -> None:
@@ -39,17 +40,17 @@ class _TimedSelector(selectors.DefaultSelector):
         self.turn_began_s = 0.0
         self.blocked_s = 0.0
         """How far the time jumps when the next data has arrived."""
-        self._real_s = time.monotonic()
+        self._real_s = monotonic_s()
 
     def now_s(self) -> float:
         """Return the time in the current turn."""
-        return self.turn_began_s + min(time.monotonic() - self._real_s, TURN_S)
+        return self.turn_began_s + min(monotonic_s() - self._real_s, TURN_S)
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         """Wait for sockets, or until the next timer is due; then begin a turn."""
         events = super().select(timeout)
         limit_s = TURN_S if events else TURN_S + (timeout or 0.0)
-        real_s = time.monotonic()
+        real_s = monotonic_s()
         self.turn_began_s += min(real_s - self._real_s, limit_s)
         self._real_s = real_s
         if events:

@@ -12,13 +12,14 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from minikafka.hosting.system.files import is_root
 from minikafka.testing.ports import HOST, ReservedPorts
 
 from .waiting import DEADLINE_S, block_until
 
 NAME = "postgres"
 """Of the user and of the database."""
-USER = NAME if os.getuid() == 0 else None
+USER = NAME if is_root() else None
 """The server refuses to run as root."""
 
 

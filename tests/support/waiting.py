@@ -10,6 +10,8 @@ test that has already failed, so it is long enough for the slowest machine.
 import asyncio
 import os
 import signal
+import sys
+import threading
 import time
 from collections.abc import Callable, Generator
 from contextlib import contextmanager, suppress
@@ -78,6 +80,14 @@ def carry_out(change: Callable[[], object], attempts: int = MAX_ATTEMPTS) -> Non
 @contextmanager
 def time_limit() -> Generator[None]:
     """Interrupt a command in this process, like Ctrl-C, if it does not end in time."""
+    if sys.platform == "win32":  # It has no SIGALRM.
+        timer = threading.Timer(DEADLINE_S, signal.raise_signal, [signal.SIGINT])
+        timer.start()
+        try:
+            yield
+        finally:
+            timer.cancel()
+        return
     before = signal.signal(signal.SIGALRM, signal.default_int_handler)
     signal.setitimer(signal.ITIMER_REAL, DEADLINE_S)
     try:

@@ -18,7 +18,7 @@ from minikafka.testing.forked_process import ForkServer, fork_server
 
 from ..support.waiting import DEADLINE_S, block_until
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.posix]
 
 PARENT = """
 import os, signal, sys

@@ -1,6 +1,5 @@
 """The limit of file descriptors."""
 
-import resource
 import subprocess
 import sys
 from unittest.mock import patch
@@ -22,11 +21,15 @@ assert descriptors.first_refused_descriptor() == 300
 
 
 @pytest.mark.slow
+@pytest.mark.posix
 def test_the_soft_limit_is_raised_and_a_quarter_is_reserved_for_files():
     subprocess.run([sys.executable, "-c", SCRIPT], check=True)
 
 
+@pytest.mark.posix
 def test_the_soft_limit_is_raised_on_macos():
+    import resource
+
     soft = 256
 
     def setrlimit(_: int, limits: tuple[int, int]) -> None:

@@ -1,4 +1,4 @@
-"""Tests both kinds of send buffer over real sockets, with asyncio and with uvloop."""
+"""Tests both kinds of send buffer over real sockets, with asyncio and with a node's loop."""
 
 import asyncio
 import os
@@ -11,8 +11,9 @@ from typing import Any, BinaryIO, cast
 from unittest import mock
 
 import pytest
-import uvloop
 
+from minikafka.hosting.system.files import pread
+from minikafka.hosting.system.sockets import new_node_loop
 from minikafka.transport.send_buffer import (
     MAX_JOINED_BYTES,
     MAX_VECTOR,
@@ -30,7 +31,7 @@ FILE_BYTES = 3 << 20
 SMALL_BUFFER_BYTES = 32 << 10
 LOOPS: dict[str, Callable[[], asyncio.AbstractEventLoop]] = {
     "asyncio": asyncio.SelectorEventLoop,
-    "uvloop": uvloop.new_event_loop,
+    "node": new_node_loop,
 }
 OUTBOXES = {"socket": SocketSendBuffer, "transport": TransportSendBuffer}
 
@@ -47,7 +48,7 @@ class Range:
         return self.length
 
     def read(self, start: int, size: int) -> bytes:
-        return os.pread(self.file.fileno(), size, self.position + start)
+        return pread(self.file.fileno(), size, self.position + start)
 
 
 class Sender(asyncio.Protocol):
@@ -133,7 +134,14 @@ Test = Callable[[Pair], Coroutine[Any, Any, None]]
 Run = Callable[[Test], None]
 
 
-@pytest.fixture(params=[(loop, kind) for loop in LOOPS for kind in OUTBOXES], ids="-".join)
+@pytest.fixture(
+    params=[
+        pytest.param((loop, kind), marks=[pytest.mark.posix] if kind == "socket" else [])
+        for loop in LOOPS
+        for kind in OUTBOXES
+    ],
+    ids="-".join,
+)
 def run(request: pytest.FixtureRequest) -> Run:
     """Return a function that runs a test with each kind of send buffer in each event loop."""
     loop_name, kind = request.param
@@ -345,6 +353,7 @@ def test_a_closed_file_closes_the_connection(run, file, length):
 
 
 @pytest.mark.skipif(not os.path.exists("/proc/self/fd"), reason="Linux lists open descriptors")
+@pytest.mark.posix
 def test_a_closed_connection_leaves_no_file_descriptor_open(run, content):
     async def test(pair: Pair) -> None:
         before = len(os.listdir("/proc/self/fd"))

@@ -7,8 +7,8 @@ from random import Random
 from subprocess import PIPE
 
 import pytest
-import uvloop
 
+from minikafka.hosting.system.sockets import new_node_loop
 from minikafka.transport.tls_server import TlsServer
 
 from ..support.certificates import HOST, authority_pem, server_context
@@ -46,7 +46,7 @@ class MoodyEcho(asyncio.BufferedProtocol):
         self.lost.set_result(None)
 
 
-@pytest.mark.parametrize("new_loop", [asyncio.SelectorEventLoop, uvloop.new_event_loop])
+@pytest.mark.parametrize("new_loop", [asyncio.SelectorEventLoop, new_node_loop])
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 def test_all_bytes_arrive_in_order_whatever_the_buffers_and_pauses(new_loop, version):
     async def test():

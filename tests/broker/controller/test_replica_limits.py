@@ -1,6 +1,6 @@
 """The controller gives no broker more replicas than its limit of open files allows."""
 
-import resource
+import sys
 from collections.abc import Awaitable
 
 import pytest
@@ -14,8 +14,10 @@ from ...sim.three_nodes import ThreeNodes
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not hasattr(resource, "prlimit"), reason="only Linux limits another process")
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux limits another process")
 def test_a_node_refuses_partitions_before_it_has_to_refuse_connections(tmp_path):
+    import resource
+
     node = Broker(data_dir=tmp_path / "node-1", environment={"NOT_FORKED": "1"})
     node.launch()
     try:

@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
-import uvloop
 
 from minikafka.broker.group.classic.group import Join, Joined
 from minikafka.broker.group.coordinator import GroupCoordinator
@@ -14,6 +13,7 @@ from minikafka.broker.group.kind import Identity
 from minikafka.broker.group.offsets import Change, CommittedOffset
 from minikafka.broker.peers.leaders import partition_of
 from minikafka.broker.runtime.process import WallClock
+from minikafka.hosting.system.sockets import new_node_loop
 from minikafka.protocol.api.delete_groups import DeleteGroupsRequest
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
@@ -330,7 +330,7 @@ def test_members_join_at_once_on_uvloop(tmp_path: Path) -> None:
             await until(lambda: len(answers) == 2)
             assert {answer.error_code for answer in answers} == {ErrorCode.NONE}
 
-    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+    with asyncio.Runner(loop_factory=new_node_loop) as runner:
         runner.run(test())
 
 

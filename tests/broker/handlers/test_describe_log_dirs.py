@@ -1,6 +1,6 @@
 """DescribeLogDirs: the sizes of partitions, and the free disk space."""
 
-import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -72,9 +72,8 @@ async def test_the_directory_has_its_absolute_path(
 async def test_the_space_of_the_volume_is_returned_from_v4_on(
     node: ServedNode, tmp_path: Path
 ) -> None:
-    disk = os.statvfs(tmp_path)
     directory = await described(node, version=4)
-    assert directory.total_bytes == disk.f_blocks * disk.f_frsize
+    assert directory.total_bytes == shutil.disk_usage(tmp_path).total
     assert 0 <= directory.usable_bytes <= directory.total_bytes
     assert (await described(node, version=3)).total_bytes == -1
 

@@ -110,6 +110,7 @@ async def test_any_broker_changes_users_and_acls_and_then_knows_them(tmp_path: P
         await cluster.stop()
 
 
+@pytest.mark.posix
 async def test_credentials_and_acls_stay_in_private_files(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, capfd: pytest.CaptureFixture[str]
 ) -> None:

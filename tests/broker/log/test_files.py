@@ -83,12 +83,14 @@ def test_an_append_to_a_full_disk_leaves_the_file_unchanged(tmp_path):
 
 
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="only Linux has /dev/full")
+@pytest.mark.posix
 def test_an_append_that_cannot_be_undone_is_a_disk_failure(files):
     with pytest.raises(StorageFailed):
         files.open("/dev/full").append([b"x"])
 
 
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="only Linux has /dev/full")
+@pytest.mark.posix
 def test_after_a_failed_flush_all_others_fail(files, tmp_path):
     good = files.open(str(tmp_path / "log"), create=True)
     files.flush_now([good])
@@ -188,6 +190,7 @@ def test_write_atomically_replaces_the_whole_file(files, tmp_path):
     assert files.list_directory(str(tmp_path)) == ["checkpoint"]
 
 
+@pytest.mark.posix
 def test_only_the_owner_has_access(files, tmp_path):
     directory = tmp_path / "data" / "orders-0"
     files.make_directory(str(directory))
@@ -197,6 +200,7 @@ def test_only_the_owner_has_access(files, tmp_path):
     assert stat.S_IMODE((directory / "log").stat().st_mode) == 0o600
 
 
+@pytest.mark.posix
 def test_a_file_may_not_be_a_symbolic_link(files, tmp_path):
     (tmp_path / "secret").write_bytes(b"")
     (tmp_path / "log").symlink_to(tmp_path / "secret")
@@ -204,6 +208,7 @@ def test_a_file_may_not_be_a_symbolic_link(files, tmp_path):
         files.open(str(tmp_path / "log"))
 
 
+@pytest.mark.posix
 def test_a_directory_may_be_a_symbolic_link(files, tmp_path):
     (tmp_path / "disk").mkdir()
     (tmp_path / "data").symlink_to(tmp_path / "disk")

@@ -9,10 +9,11 @@ import pytest
 from minikafka.broker.log.files import Files
 from minikafka.cli import main
 from minikafka.cli.inspect.doctor import Status, machine_findings
+from minikafka.hosting.system.files import is_root
 
 from ..in_process import batch_of, serving
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
+pytestmark = pytest.mark.skipif(not is_root(), reason="only root can give a file away")
 OWNER = (1234, 5678)
 
 

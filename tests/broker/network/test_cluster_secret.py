@@ -201,6 +201,7 @@ async def test_a_node_does_not_start_with_an_unusable_secret(
     assert not (tmp_path / "node").exists()
 
 
+@pytest.mark.posix
 async def test_a_secret_file_that_others_can_read_causes_a_warning(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

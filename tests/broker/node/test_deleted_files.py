@@ -23,6 +23,7 @@ CHECKPOINT_S = 5.0
 
 @pytest.mark.parametrize("name", ["", "orders-0", "__cluster_metadata-0"])
 @pytest.mark.parametrize("how", ["deleted", "moved"])
+@pytest.mark.posix  # It moves or replaces what the node has open.
 async def test_a_node_stops_when_a_directory_is_gone(tmp_path, name, how):
     async with serving(tmp_path / "data", log_flush_offset_checkpoint_interval_ms=10**6) as node:
         await node.create("orders")
@@ -69,6 +70,7 @@ async def write(node, value: bytes) -> None:
     ("original", "calls"),
     [("deleted", SystemCalls), ("kept", SystemCalls), ("deleted", UnstableInodes)],
 )
+@pytest.mark.posix  # It moves or replaces what the node has open.
 async def test_a_node_stops_when_a_copy_replaces_its_directory(tmp_path, original, calls):
     async with on_request(data := tmp_path / "data", calls) as node:
         await node.create("orders")
@@ -82,6 +84,7 @@ async def test_a_node_stops_when_a_copy_replaces_its_directory(tmp_path, origina
 
 @pytest.mark.parametrize("calls", [SystemCalls, UnstableInodes])
 @pytest.mark.parametrize("how", ["renamed", "hard links"])
+@pytest.mark.posix  # It moves or replaces what the node has open.
 async def test_a_node_continues_while_its_paths_lead_to_the_same_files(tmp_path, how, calls):
     async with on_request(data := tmp_path / "data", calls) as node:
         await node.create("orders")
@@ -97,6 +100,7 @@ async def test_a_node_continues_while_its_paths_lead_to_the_same_files(tmp_path,
 
 @pytest.mark.parametrize("copied_count", [0, 1, 2])
 @pytest.mark.parametrize("name", ["orders-0", f"orders-0/{0:020d}.log"])
+@pytest.mark.posix  # It moves or replaces what the node has open.
 async def test_no_record_is_lost_when_a_copy_replaces_an_active_segment(
     tmp_path, name, copied_count
 ):

@@ -48,6 +48,7 @@ async def refused(config: BrokerConfig) -> str:
     return str(error.value)
 
 
+@pytest.mark.posix
 async def test_the_data_directory_may_be_a_symbolic_link(tmp_path):
     (tmp_path / "disk").mkdir()
     (tmp_path / "data").symlink_to(tmp_path / "disk")

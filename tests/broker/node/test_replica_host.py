@@ -220,6 +220,7 @@ async def test_a_name_that_collides_with_another_topic_is_unavailable(tmp_path, 
         assert f"topic '{name}' collides with 'team.events'" in caplog.text
 
 
+@pytest.mark.posix
 async def test_a_topic_never_gets_the_directory_of_another_existing_topic(tmp_path, caplog):
     """A symbolic link gives the directory two names, as on a disk that ignores case."""
     interval = {"log_flush_offset_checkpoint_interval_ms": 1}

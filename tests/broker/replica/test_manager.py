@@ -7,13 +7,13 @@ from shutil import rmtree
 from unittest.mock import Mock, patch
 
 import pytest
-import uvloop
 
 from minikafka.broker.log.files import StorageError, StorageFailed
 from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import manager as manager_module
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.partition import AppendResult, Partition
+from minikafka.hosting.system.sockets import new_node_loop
 from minikafka.protocol.errors import ErrorCode
 
 from ...support.waiting import until
@@ -134,7 +134,7 @@ def test_requests_with_timeout_0_end_on_uvloop() -> None:
             manager.park(each, [], 0)
         await until(lambda: all(each.is_finished for each in waiting))
 
-    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+    with asyncio.Runner(loop_factory=new_node_loop) as runner:
         runner.run(test())
 
 

@@ -13,6 +13,7 @@ from minikafka.broker.security.client_settings import client_settings
 from minikafka.broker.security.directory import SecurityDirectory
 from minikafka.cli.client_config import read_client_config
 from minikafka.client.options.security_options import security_options_of
+from minikafka.hosting.system.files import is_root
 
 from ...support.certificates import Later
 
@@ -53,6 +54,7 @@ def test_a_certificate_passes_strict_verification(files: SecurityDirectory, host
     shake_hands(files, files.authority, host)
 
 
+@pytest.mark.posix
 def test_files_are_private_and_a_restart_changes_none(files: SecurityDirectory):
     before = contents(files)
     assert {stat.S_IMODE(path.stat().st_mode) for path in files.path.iterdir()} == {0o600}
@@ -194,7 +196,7 @@ def test_each_step_of_a_change_of_the_authority_keeps_the_trust(files, tmp_path:
         shake_hands(other, old, "localhost")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
+@pytest.mark.skipif(not is_root(), reason="only root can give a file away")
 def test_a_file_that_root_renews_belongs_to_the_owner_of_the_folder(files: SecurityDirectory):
     os.chown(files.path, 1234, 1234)
     files.certify(["other.example"])

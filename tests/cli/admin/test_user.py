@@ -2,7 +2,6 @@
 
 import json
 import os
-import pty
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -36,7 +35,10 @@ def test_users_are_added_listed_and_deleted(
     assert "carol" in err
 
 
+@pytest.mark.posix
 def test_a_terminal_is_asked_twice(minikafka: Command, broker: Broker, monkeypatch) -> None:
+    import pty
+
     answers = ["secret", "typo", "secret", "secret"]
     monkeypatch.setattr("click.termui.hidden_prompt_func", lambda _: answers.pop(0))
     keyboard, terminal = pty.openpty()

@@ -17,6 +17,7 @@ def set_zone():
     time.tzset()
 
 
+@pytest.mark.posix
 def test_the_warning_has_the_position_for_the_local_time(set_zone, capsys):
     set_zone("KST-9")
     assert read_position("@1970-01-02 12:00:00.250") == AtTime(36 * HOUR_MS + 250)
@@ -34,6 +35,7 @@ def test_the_warning_has_the_position_for_the_local_time(set_zone, capsys):
         ("KST-9", "@9999-12-31T23:00Z"),
     ],
 )
+@pytest.mark.posix
 def test_other_positions_need_no_warning(set_zone, capsys, zone, text):
     set_zone(zone)
     read_position(text)

@@ -300,8 +300,9 @@ def test_ctrl_c_stops_consume_with_status_130(shared_broker: Broker) -> None:
 @pytest.mark.usefixtures("sighup")
 @pytest.mark.parametrize(
     ("number", "status"),
-    [(signal.SIGINT, 130), (signal.SIGTERM, -signal.SIGTERM), (signal.SIGHUP, -signal.SIGHUP)],
+    [(signal.SIGINT, 130), (signal.SIGTERM, -signal.SIGTERM), (1, -1)],  # 1 is SIGHUP
 )
+@pytest.mark.posix
 def test_a_signal_commits_the_records_written_to_stdout(
     on_broker: Command, shared_broker: Broker, number: signal.Signals, status: int
 ) -> None:

@@ -588,6 +588,7 @@ def test_ctrl_c_interrupts_a_blocking_call(shared_broker, wait):
     assert (output, errors) == ("interrupted 0\n", "")
 
 
+@pytest.mark.posix
 def test_ctrl_c_interrupts_a_call_although_another_thread_gets_the_signal(monkeypatch):
     """The call is then blocked as if the signal had come just before it."""
     monkeypatch.setattr("minikafka.client.blocking.background_loop.SIGNAL_CHECK_S", 0.01)
