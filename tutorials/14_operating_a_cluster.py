@@ -27,7 +27,6 @@ try:
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
-import os
 import time
 from contextlib import suppress
 
@@ -163,7 +162,7 @@ print("damaged: ", on_disk())
 wait_until(lambda: on_disk() == b"order")
 print("repaired:", on_disk())
 print(load.audit())
-print(leader.log[logged:].replace(f"{leader.data_dir}{os.sep}", ""))
+print(leader.log[logged:].replace(f"{leader.data_dir}/", ""))
 
 # %% [markdown]
 """
