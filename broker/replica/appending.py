@@ -56,7 +56,10 @@ def append(
         return AppendResult(error.error_code, str(error))
     refused = refuse_batch(batch, header, partition.config, now_ms)
     if refused is not None:
-        return refused
+        # The topic's limits may have changed since the original was written. A refusal would make
+        # the producer send those records again in other batches, so unlike Kafka, we confirm them.
+        earlier = partition.producers.check(header)
+        return _duplicate(partition, earlier) if isinstance(earlier, SentBatch) else refused
     # A batch that arrives after its transaction has ended would open one that no coordinator knows.
     # That would never get a marker, and read_committed consumers would stop there (KIP-890; chapter
     # 12).

@@ -57,7 +57,7 @@ A batch that the broker refuses as too large is split, and its parts share its s
 (KIP-126). They, and all later batches of the partition, have at most half the refused size. Sizes
 are those before compression, so no estimate of the compression ratio is needed.
 
-The broker may have written the whole batch before its limit was lowered. It then refuses the parts
+Apache Kafka may have written the whole batch before its limit was lowered. It refuses the parts
 as out of order, and they fail (`may_be_written_whole`). If an earlier record has failed, its gap
 explains that refusal too. The parts then get new numbers, and may be written twice after all.
 

@@ -243,6 +243,27 @@ async def test_a_batch_that_is_too_large_is_split(scripted, options):
     assert [record.value for batch in written for record in iterate(batch)] == sent
 
 
+@pytest.mark.parametrize("count_before", [0, 1])
+async def test_the_parts_of_a_written_batch_get_no_new_numbers(scripted, count_before):
+    """These are Kafka's responses if max.message.bytes is lowered before the retry."""
+    codes = iter([ErrorCode.REQUEST_TIMED_OUT, ErrorCode.MESSAGE_TOO_LARGE])
+
+    def refuse(request: ProduceRequest) -> Any:
+        header = read_header(request.topic_data[0].partition_data[0].records)
+        code = next(codes, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+        return produce_with(ErrorCode.NONE if header.producer_epoch else code)(request)
+
+    scripted.handlers[PRODUCE] = produce_with()
+    async with producer_of(scripted) as producer:
+        for _ in range(count_before):
+            await producer.send_and_wait("t", b"before")
+        scripted.handlers[PRODUCE] = refuse
+        deliveries = await producer.send_many("t", [bytes(400)] * 6)
+        results = await asyncio.gather(*deliveries, return_exceptions=True)
+        await producer.send_and_wait("t", b"after")
+    assert {type(each) for each in results} == {KafkaTimeout}
+
+
 async def test_only_the_record_that_is_too_large_fails(scripted):
     scripted.handlers[PRODUCE] = produce_up_to(1_000, [])
     async with producer_of(scripted, linger_ms=50) as producer:

@@ -8,7 +8,7 @@ from minikafka import AdminClient, NewTopic, Producer
 from minikafka.client.administration.configs import ConfigResource
 from minikafka.client.network.retry_warnings import RetryWarnings
 from minikafka.protocol.errors import MessageTooLarge, NetworkException, UnknownTopicOrPartition
-from minikafka.transport.errors import KafkaTimeout, LargeRequestLost
+from minikafka.transport.errors import LargeRequestLost
 
 from ...support.waiting import DEADLINE_S, until
 
@@ -55,7 +55,7 @@ async def test_a_written_batch_is_not_repeated_in_parts_after_the_limit_was_lowe
     shared_broker, admin, count_before
 ):
     topic, faults = f"lowered-{count_before}", shared_broker.faults
-    values = [bytes(size) for size in (400, 401, 402, 2000, 403, 404)]
+    values = [bytes(size) for size in (2000, 400, 401, 402, 403, 404)]
     async with producer_of(shared_broker, retry_backoff_ms=10) as producer:
         for _ in range(count_before):
             await producer.send_and_wait(topic, b"before")
@@ -67,7 +67,7 @@ async def test_a_written_batch_is_not_repeated_in_parts_after_the_limit_was_lowe
         await producer.send_and_wait(topic, b"after")
     stored = [each.value for each in shared_broker.records(topic)]
     assert stored[count_before:] == [*values, b"after"]
-    assert {type(each) for each in results} == {KafkaTimeout, MessageTooLarge}
+    assert [each.offset - count_before for each in results] == list(range(len(values)))
 
 
 @pytest.mark.parametrize("place", [0, 3, 6])
