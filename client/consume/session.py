@@ -417,6 +417,8 @@ class GroupSession:
                 if not await self._wait_for_change(self._changing, deadline_ms):
                     return False
             member.raise_error()
+        elif self._changing and not await self._wait_for_change(self._changing, deadline_ms):
+            return False  # The listener has unsubscribed, and the member is still leaving.
         if self._commit_at_ms is not None and now_ms >= self._commit_at_ms:
             self.begin_auto_commit()
             self._schedule_commit(self._settings.auto_commit_interval_ms or 0)
@@ -472,9 +474,10 @@ class GroupSession:
 
     async def _end_change(self) -> None:
         """Wait for a running change of the assignment, up to the timeout."""
-        changing, self._changing = self._changing, None
+        changing = self._changing
         if changing is None or _is_called_by(changing):
             return
+        self._changing = None
         try:
             await asyncio.wait((changing,), timeout=self._timeout_ms / 1000)
         finally:

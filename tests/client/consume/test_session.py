@@ -814,8 +814,8 @@ async def test_a_listener_can_unsubscribe_when_its_partitions_are_revoked(script
         await take(consumer, 1)
         consumer.subscribe(["u"], listener=Leaving())
         async with asyncio.timeout(DEADLINE_S):
-            while not group.has_left:
-                assert await consumer.getmany(timeout_ms=20) == {}
+            while not group.has_left or consumer.assignment():
+                assert await consumer.getmany(timeout_ms=0) == {}
         assert await consumer.getmany(timeout_ms=20) == {}
         assert consumer.assignment() == set()
 
