@@ -11,6 +11,7 @@ warning of the builder fails the build.
 
 import ast
 import os
+import posixpath
 import re
 import shutil
 import subprocess
@@ -126,7 +127,7 @@ def new_link(link: re.Match[str], name: str, where: dict[str, str]) -> str:
     path, hash_sign, anchor = target.partition("#")
     if "://" in target or not path or (PAGES / where[name]).parent.joinpath(path).is_file():
         return link[0]
-    file = os.path.normpath(PurePosixPath(name).parent / path)
+    file = posixpath.normpath(PurePosixPath(name).parent / path)
     if symbol := re.fullmatch(r"`\S+\.py::([\w.]+)`", words):
         place, hash_sign, anchor = place_of(file), "#", symbol[1]
     else:
@@ -137,7 +138,7 @@ def new_link(link: re.Match[str], name: str, where: dict[str, str]) -> str:
 def source_link(code: re.Match[str], name: str, where: dict[str, str]) -> str:
     """Code in a sentence as a link, if it names a source file, a definition or a package."""
     path, symbol = code.group(4, 5)
-    file = os.path.normpath(path if path.endswith(SOURCES) else f"{path}/__init__.py")
+    file = posixpath.normpath(path if path.endswith(SOURCES) else f"{path}/__init__.py")
     is_path = "/" in path or path.endswith(SOURCES)
     if not is_path or not (ROOT / file).is_file() or file == "my_broker.py":
         return code[0]
@@ -146,7 +147,7 @@ def source_link(code: re.Match[str], name: str, where: dict[str, str]) -> str:
 
 def path_to(place: str, page: str) -> str:
     """The path from a page to another place on the site."""
-    return os.path.relpath(place, PurePosixPath(page).parent)
+    return Path(os.path.relpath(place, PurePosixPath(page).parent)).as_posix()
 
 
 def main() -> int:

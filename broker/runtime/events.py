@@ -15,7 +15,7 @@ import asyncio
 import logging
 from collections import deque
 from heapq import merge
-from os.path import dirname
+from os.path import dirname, sep
 from typing import Final
 
 from ...protocol.control import MAX_ELEMENTS, MAX_EVENT_BYTES, NodeEvent, NodeEvents
@@ -28,7 +28,7 @@ DETAILS_S: Final = 5.0
 ROOT_LOGGER: Final = "minikafka"
 DECIDED_BY: Final = "decided_by"
 """The attribute of a log record with the function that made the decision."""
-_PACKAGE: Final = f"{dirname(dirname(dirname(__file__)))}/"
+_PACKAGE: Final = dirname(dirname(dirname(__file__))) + sep
 
 
 class RecentEvents(logging.Handler):
@@ -73,7 +73,7 @@ class RecentEvents(logging.Handler):
             level=record.levelname.lower(),
             area=record.name.removeprefix(f"{ROOT_LOGGER}."),
             text=text,
-            file=file.removeprefix(_PACKAGE),
+            file=file.removeprefix(_PACKAGE).replace(sep, "/"),
             line=line,
         )
         self._next_sequence += 1

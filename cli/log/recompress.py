@@ -42,7 +42,8 @@ def recompress(directory: str, dry_run: bool) -> None:
         checkpoints = OffsetCheckpoints(files, data_dir)
         for partition in partitions:
             for segment, count in segments_with_linked_blocks(files, partition):
-                click.echo(f"{segment.path('log')}: {_batches(count)} to recompress")
+                path = os.path.normpath(segment.path("log"))
+                click.echo(f"{path}: {_batches(count)} to recompress")
                 if not dry_run:
                     checkpoints.forget_fingerprints()
                     recompress_segment(files, partition, segment.base_offset)

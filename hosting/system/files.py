@@ -7,6 +7,7 @@ send_to_drive           a cheap flush, after which one `fsync` of any file on th
                         the file durable; None on systems other than macOS
 replace                 may raise PermissionError for a directory, and if the target is open
 KEEPS_DELETED_NAMES     whether a deleted file may keep its name until it is closed
+BOOT_ID_PATH            the file with the id of this boot, which only Linux has; None on Windows
 HAS_DEVICE_NAMES        whether programs take a file name such as `aux.txt` for a device
 """
 
@@ -14,6 +15,7 @@ import sys
 
 if sys.platform == "win32":
     from .windows.files import (
+        BOOT_ID_PATH,
         HAS_DEVICE_NAMES,
         KEEPS_DELETED_NAMES,
         NO_LINK,
@@ -43,6 +45,7 @@ if sys.platform == "win32":
     )
 else:
     from .posix.files import (
+        BOOT_ID_PATH,
         HAS_DEVICE_NAMES,
         KEEPS_DELETED_NAMES,
         NO_LINK,
@@ -72,6 +75,7 @@ else:
     )
 
 __all__ = [
+    "BOOT_ID_PATH",
     "HAS_DEVICE_NAMES",
     "KEEPS_DELETED_NAMES",
     "NO_LINK",

@@ -17,6 +17,7 @@ NO_LINK = os.O_NOFOLLOW
 ONLY_DIRECTORY = os.O_DIRECTORY
 HAS_DEVICE_NAMES: bool = False
 KEEPS_DELETED_NAMES: bool = False
+BOOT_ID_PATH: str | None = "/proc/sys/kernel/random/boot_id"
 _UNSUPPORTED_ERRORS = frozenset({errno.ENOTSUP, errno.ENOTTY, errno.EINVAL})
 
 open_file = os.open

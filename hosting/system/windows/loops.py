@@ -15,6 +15,7 @@ import math
 import selectors
 import socket
 import struct
+import threading
 from collections.abc import Collection
 from typing import Any, Final
 
@@ -35,6 +36,12 @@ class _Loop(asyncio.BaseEventLoop):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self._clock_resolution = 1e-6  # asyncio runs timers early by up to this time.
+        self._waking = threading.RLock()  # A signal handler may interrupt its holder.
+
+    def call_soon_threadsafe(self, *arguments: Any, **options: Any) -> asyncio.Handle:
+        """Let one thread at a time wake the loop: Wine refuses a `send` during another one."""
+        with self._waking:
+            return super().call_soon_threadsafe(*arguments, **options)
 
     def time(self) -> float:
         """Return the time in seconds; before Python 3.13, the usual clock has steps of 15.6 ms."""

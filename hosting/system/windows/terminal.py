@@ -76,12 +76,16 @@ async def read_chunks(descriptor: int, max_bytes: int) -> AsyncIterator[bytes]:
     if descriptor == _STDIN:  # While a thread reads stdin, imports can block (cpython#78961).
         with open(os.devnull, "rb") as nothing:
             os.dup2(nothing.fileno(), _STDIN)
-    while chunk := await _read_in_thread(file, max_bytes):
-        yield chunk
-    file.close()
+    reading = _read_in_thread(file, max_bytes)
+    try:
+        while chunk := await asyncio.wrap_future(reading):
+            yield chunk
+            reading = _read_in_thread(file, max_bytes)
+    finally:
+        reading.add_done_callback(lambda _: file.close())
 
 
-async def _read_in_thread(file: io.RawIOBase, max_bytes: int) -> bytes | None:
+def _read_in_thread(file: io.RawIOBase, max_bytes: int) -> Future[bytes | None]:
     """Read once. With `asyncio.to_thread`, the process could not exit before the read ends."""
     chunk: Future[bytes | None] = Future()
     chunk.set_running_or_notify_cancel()
@@ -93,7 +97,7 @@ async def _read_in_thread(file: io.RawIOBase, max_bytes: int) -> bytes | None:
             chunk.set_exception(error)
 
     threading.Thread(target=read, name="minikafka input", daemon=True).start()
-    return await asyncio.wrap_future(chunk)
+    return chunk
 
 
 def is_stdout_closed() -> bool:
