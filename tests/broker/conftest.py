@@ -7,8 +7,11 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
+from minikafka.broker.log.files import Files
+from minikafka.broker.log.system_calls import SYSTEM_CALLS, SystemCalls
+from minikafka.broker.log.trash import Trash
 from minikafka.broker.requests import topic_creation
-from minikafka.testing.directories import new_directory
+from minikafka.testing.directories import new_directory, process_directory
 
 from .in_process import ServedNode, SetClock, serving
 
@@ -19,6 +22,19 @@ def tmp_path() -> Iterator[Path]:
     directory = new_directory().resolve()  # as pytest does; on macOS the path has a symbolic link
     yield directory
     shutil.rmtree(directory, ignore_errors=True)
+
+
+@pytest.fixture(autouse=SYSTEM_CALLS.keeps_deleted_names)
+def trash(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Give each `Files` the trash that a node's gets on Windows when it locks its directory."""
+    create, shared = Files.__init__, Trash(SYSTEM_CALLS, str(process_directory()))
+
+    def create_with_trash(files: Files, calls: SystemCalls = SYSTEM_CALLS) -> None:
+        create(files, calls)
+        if calls is SYSTEM_CALLS:
+            files._trash = shared
+
+    monkeypatch.setattr(Files, "__init__", create_with_trash)
 
 
 @pytest_asyncio.fixture

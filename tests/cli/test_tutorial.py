@@ -123,7 +123,7 @@ def test_copy_reports_a_folder_that_cannot_be_created(minikafka: Command):
     Path("file").touch()
     refused = minikafka("tutorial", "copy", "file/course")
     assert refused.status == 1
-    assert "file/course" in refused.err
+    assert str(Path("file/course")) in refused.err
 
 
 def test_copy_names_a_missing_package(minikafka: Command, monkeypatch: pytest.MonkeyPatch):

@@ -148,7 +148,7 @@ def fetch_path() -> str:
 async def _write_and_read() -> tuple[Recording, Recording]:
     """Use a real node: the simulator replaces its sockets and its threads."""
     produced, fetched = Recording(PRODUCE), Recording(FETCH)
-    with tempfile.TemporaryDirectory() as directory:
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         async with serving(Path(directory)) as node:
             await node.create("orders")
             client = await node.connect()

@@ -5,6 +5,7 @@ The size of a step is its number of function calls, so these tests need no clock
 
 import asyncio
 import gc
+import os
 import sys
 from contextlib import asynccontextmanager, contextmanager
 from functools import cache
@@ -59,7 +60,7 @@ def short_steps(monkeypatch):
 @cache
 def is_counted(file_name):
     """The path of this file matches too, but its calls grow with the time that a test waits."""
-    return file_name != __file__ and any(each in file_name for each in COUNTED)
+    return file_name != __file__ and any(each in file_name.replace(os.sep, "/") for each in COUNTED)
 
 
 @contextmanager

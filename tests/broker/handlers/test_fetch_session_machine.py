@@ -7,7 +7,6 @@ fetch with sufficient limits, a client must know the ends of all logs.
 """
 
 import asyncio
-import shutil
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
@@ -44,7 +43,7 @@ from minikafka.protocol.codec import decode, encode
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 from minikafka.protocol.records import iterate, iterate_batches
-from minikafka.testing.directories import new_directory
+from minikafka.testing.directories import new_directory, remove_directory
 
 from ...support import effort
 from ..in_process import batch_of
@@ -467,7 +466,7 @@ class FetchSessionMachine(RuleBasedStateMachine):
             client.refresh()
             self.drain(client)
         self.broker.loop.close()
-        shutil.rmtree(self._directory)
+        remove_directory(self._directory)
 
     def drain(self, client: Client) -> None:
         """Fetch until every partition has been read to its end."""

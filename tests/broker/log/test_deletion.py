@@ -5,6 +5,7 @@ import os
 from minikafka.broker.log.deletion import DELETED_ENDING, MAX_NAME_BYTES, delete_logs
 from minikafka.broker.log.files import DiskFull, Files
 from minikafka.broker.log.log import Log, LogOptions
+from minikafka.broker.log.trash import TRASH
 
 from .appending import PromptFiles, append
 
@@ -16,7 +17,7 @@ def test_a_deleted_log_leaves_no_files(tmp_path):
     found = log.read(0, 1000, 1)
     log.release_files()
     delete_logs(PromptFiles(), [directory])
-    assert os.listdir(os.path.dirname(directory)) == []
+    assert set(os.listdir(tmp_path)) <= {TRASH}
     assert found is not None
     assert found.read() == batch
     assert Log.open(Files(), directory, LogOptions()).log_end_offset == 0
@@ -31,14 +32,14 @@ def test_logs_are_deleted_although_a_full_disk_has_no_space_for_a_rename(tmp_pat
     for directory in directories:
         append(Log.open(Files(), directory, LogOptions()), 1000)
     delete_logs(Full(), directories)
-    assert os.listdir(tmp_path) == []
+    assert set(os.listdir(tmp_path)) <= {TRASH}
 
 
 def test_a_name_is_shortened_if_the_ending_makes_it_too_long(tmp_path):
     directory = str(tmp_path / ("t" * (MAX_NAME_BYTES - 2) + "-0"))
     Log.open(Files(), directory, LogOptions())
     delete_logs(PromptFiles(), [directory])
-    assert os.listdir(tmp_path) == []
+    assert set(os.listdir(tmp_path)) <= {TRASH}
     assert len(DELETED_ENDING) < MAX_NAME_BYTES
 
 

@@ -22,6 +22,7 @@ from minikafka.broker.log.files import (
     StorageError,
     StorageFailed,
 )
+from minikafka.broker.log.trash import TRASH
 
 from ...support.waiting import DEADLINE_MS
 
@@ -177,7 +178,7 @@ def test_a_file_stays_open_while_it_is_referenced(files, tmp_path):
     assert file.pread(10, 0) == b"still here"
     descriptor = file.fileno()
     del file
-    with pytest.raises(OSError, match="Bad file descriptor"):
+    with pytest.raises(OSError, match=r"Errno 9|WinError 6"):
         os.fstat(descriptor)
 
 
@@ -227,6 +228,7 @@ def test_missing_files_raise_file_not_found_error(files, tmp_path):
     files.remove_directory(missing)
 
 
+@pytest.mark.posix  # Windows reports a path below a file as missing.
 def test_other_errors_become_storage_errors(files, tmp_path):
     (tmp_path / "file").write_bytes(b"")
     with pytest.raises(StorageError, match="cannot list"):
@@ -239,9 +241,9 @@ def test_a_directory_is_removed_with_its_files_and_renamed(files, tmp_path):
     (tmp_path / "one").mkdir()
     (tmp_path / "one" / "log").write_bytes(b"")
     files.rename(str(tmp_path / "one"), str(tmp_path / "two"))
-    assert files.list_directory(str(tmp_path)) == ["two"]
+    assert set(files.list_directory(str(tmp_path))) - {TRASH} == {"two"}
     files.remove_directory(str(tmp_path / "two"))
-    assert files.list_directory(str(tmp_path)) == []
+    assert set(files.list_directory(str(tmp_path))) <= {TRASH}
 
 
 def test_a_locked_file_cannot_be_locked_again(files, tmp_path):
@@ -259,6 +261,7 @@ def test_disk_full_and_failed_are_storage_errors():
     assert not issubclass(StorageFailed, DiskFull)
 
 
+@pytest.mark.posix  # It needs the link count of a deleted file.
 def test_a_large_deleted_file_is_closed_in_another_thread(tmp_path, monkeypatch) -> None:
     files, threads = Files(), SimpleQueue[int]()
     file = files.open(str(tmp_path / "large"), create=True)

@@ -3,7 +3,6 @@
 The sequences are the same in each run. `make sequences` tries new ones.
 """
 
-import shutil
 from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
@@ -32,7 +31,7 @@ from minikafka.protocol.records import (
     iterate_batches,
     read_header,
 )
-from minikafka.testing.directories import new_directory
+from minikafka.testing.directories import new_directory, remove_directory
 
 from ...support import effort
 from .appending import PromptFiles
@@ -83,7 +82,7 @@ class CompactedLogMachine(RuleBasedStateMachine):
 
     def teardown(self) -> None:
         self.files.close()
-        shutil.rmtree(self.parent)
+        remove_directory(self.parent)
 
     @rule(
         sizes=st.lists(st.tuples(st.integers(1, 4), st.integers(0, 120)), min_size=1, max_size=6),

@@ -1,12 +1,11 @@
 """Log recovery after a crash: incomplete writes are truncated, confirmed records never are."""
 
 import logging
-import shutil
 from pathlib import Path
 
 import pytest
 
-from minikafka.broker.log.files import CorruptLog, File
+from minikafka.broker.log.files import CorruptLog, File, Files
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.log.steps import STEP_BYTES, run_through
@@ -122,7 +121,7 @@ def test_with_damage_below_the_recovery_point_no_file_is_changed(tmp_path):
     before = content(tmp_path)
     with pytest.raises(CorruptLog) as caught:
         recover(tmp_path, 3)
-    assert caught.value.path == str(tmp_path / LOG)
+    assert caught.value.path == f"{tmp_path}/{LOG}"
     assert caught.value.position == len(two_records(0))
     assert caught.value.reason == "the CRC does not match"
     assert content(tmp_path) == before
@@ -132,7 +131,7 @@ def test_segments_after_an_incomplete_one_are_kept_in_cut_files(tmp_path, caplog
     """A power failure can lose the end of an unflushed segment, but not the next segment."""
     kept = len(VALID) - len(two_records(4))
     for incomplete in (VALID[:-1], VALID[:kept], VALID[:-1] + b"?"):
-        shutil.rmtree(tmp_path)
+        Files().remove_directory(str(tmp_path))
         write(tmp_path, (0, incomplete), (6, two_records(6)), (8, two_records(8)[:-1]), (10, b""))
         (tmp_path / f"{6:020d}.index").write_bytes(bytes(8))
         log = recover(tmp_path, 4)
@@ -181,7 +180,7 @@ def test_before_keeping_is_called_before_records_are_moved(tmp_path):
     calls: list[list[str]] = []
 
     def before_keeping(damage) -> None:
-        assert damage.error.path == str(tmp_path / LOG)
+        assert damage.error.path == f"{tmp_path}/{LOG}"
         calls.append([path.name for path in tmp_path.iterdir()])
 
     Log.open(PromptFiles(), str(tmp_path), OPTIONS, before_keeping=before_keeping)
@@ -236,7 +235,7 @@ def test_after_a_clean_shutdown_an_incomplete_batch_is_corrupt(tmp_path):
 @pytest.mark.parametrize("clean", [False, True])
 def test_a_log_that_ends_below_the_confirmed_offset_is_corrupt(tmp_path, clean):
     for segments in ([(0, VALID)], [(0, b"")], []):
-        shutil.rmtree(tmp_path)
+        Files().remove_directory(str(tmp_path))
         write(tmp_path, *segments)
         with pytest.raises(CorruptLog, match="7"):
             Log.open(PromptFiles(), str(tmp_path), OPTIONS, recovery_point=7, clean=clean)

@@ -81,8 +81,8 @@ def test_records_before_the_damage_are_served_and_all_others_kept(data_dir, dama
 
     before = content(data_dir)
     found = check(data_dir)
-    problems = [finding.path for finding in found.findings()]
-    assert problems == [str(names[index]), str(data_dir / "orders-0")]
+    problems = [Path(finding.path) for finding in found.findings()]
+    assert problems == [names[index], data_dir / "orders-0"]
     assert content(data_dir) == before
     kept = found.mend()
 
@@ -117,7 +117,7 @@ def test_unreadable_small_files_are_kept_under_another_name(data_dir):
     for name in names:
         (data_dir / "orders-0" / name).write_bytes(b"nonsense")
     assert [finding.path for finding in check(data_dir).findings()] == [
-        str(data_dir / "orders-0" / name) for name in names
+        f"{data_dir}/orders-0/{name}" for name in names
     ]
     check(data_dir).mend()
     for name in names:

@@ -30,7 +30,9 @@ def test_unconfirmed_files_are_replaced_by_copies(tmp_path):
     for name, content in CONTENT.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_bytes(content)
-    kept = {name: (tmp_path / name).open() for name in CONTENT}  # So inode numbers are not reused.
+    (links := tmp_path / "links").mkdir()  # So inode numbers are not reused.
+    for number, name in enumerate(CONTENT):
+        (links / str(number)).hardlink_to(tmp_path / name)
     before = {name: (tmp_path / name).stat().st_ino for name in CONTENT}
     unflushed.rewrite_unflushed(Files(), str(tmp_path), checkpoints)
     there = [name for name in CONTENT if (tmp_path / name).exists()]
@@ -38,5 +40,3 @@ def test_unconfirmed_files_are_replaced_by_copies(tmp_path):
     assert all((tmp_path / name).read_bytes() == CONTENT[name] for name in there)
     rewritten = [name for name in there if (tmp_path / name).stat().st_ino != before[name]]
     assert sorted(rewritten) == REWRITTEN
-    for file in kept.values():
-        file.close()

@@ -143,7 +143,7 @@ def test_damage_is_reported_if_only_a_header_is_read(folder):
         file.seek(BATCH_BYTES - 2)
         file.write(b"?")
     assert log.header_at(8) is None
-    assert [each.path for each in reported] == [str(path)]
+    assert [Path(each.path) for each in reported] == [path]
 
 
 def test_a_file_that_shrinks_under_a_reader_is_found_by_the_next_read(folder):
@@ -157,6 +157,7 @@ def test_a_file_that_shrinks_under_a_reader_is_found_by_the_next_read(folder):
         log.read(16, 1000, END)
 
 
+@pytest.mark.posix  # An open file loses its name.
 def test_a_deleted_active_segment_is_found_although_it_is_open(folder):
     log = reopen(folder)
     (folder / f"{16:020d}.log").unlink()

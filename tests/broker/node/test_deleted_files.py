@@ -123,6 +123,7 @@ async def test_no_record_is_lost_when_a_copy_replaces_an_active_segment(
         assert [each.value for each in await node.records("orders")] == [*values, b"later"]
 
 
+@pytest.mark.posix  # An open file loses its name.
 async def test_the_report_for_doctor_does_not_wait_for_a_checkpoint(tmp_path):
     async with serving(tmp_path, log_flush_offset_checkpoint_interval_ms=10**6) as node:
         await node.create("orders")

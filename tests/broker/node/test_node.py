@@ -172,7 +172,7 @@ async def test_a_damaged_checkpoint_is_reported_and_replaced(tmp_path, name, con
         await node.create("orders")
     (tmp_path / name).write_bytes(content)
     async with serving(tmp_path):
-        assert str(tmp_path / name) in caplog.text
+        assert f"{tmp_path}/{name}" in caplog.text
         assert b"orders 0 0" in (tmp_path / name).read_bytes()
 
 
@@ -189,7 +189,7 @@ async def test_a_foreign_or_damaged_file_is_reported(tmp_path, name, content, re
         await node.create("orders")
     (data_dir / name).write_bytes(content)
     message = await refused(BrokerConfig(listen="127.0.0.1:0", data_dir=str(data_dir)))
-    assert str(data_dir / name) in message
+    assert f"{data_dir}/{name}" in message
     assert reason in message
     assert "\n" not in message
     assert (data_dir / name).read_bytes() == content

@@ -69,7 +69,9 @@ async def test_requests_for_a_damaged_partition_get_errors(tmp_path, is_clean, c
     async with serving(tmp_path / "node") as node:
         produced = await node.produce("orders", batch_of())
         assert produced.error_code == ErrorCode.CORRUPT_MESSAGE
-        assert f"minikafka log repair --dry-run {directory}" in (produced.error_message or "")
+        assert f"minikafka log repair --dry-run {directory.parent}/orders-0" in (
+            produced.error_message or ""
+        )
         assert (await node.fetch("orders", 0)).error_code == ErrorCode.CORRUPT_MESSAGE
         wanted = ListOffsetsRequestPartition(partition_index=0, timestamp=LATEST_TIMESTAMP)
         topic = ListOffsetsRequestTopic(name="orders", partitions=[wanted])
@@ -84,7 +86,7 @@ async def test_requests_for_a_damaged_partition_get_errors(tmp_path, is_clean, c
         assert len(await node.records("orders", index=1)) == 2
     assert listing(directory) == before
     [line] = [record.getMessage() for record in caplog.records]
-    assert str(directory / LOG) in line
+    assert f"{directory.parent}/orders-0/{LOG}" in line
     assert "below 1" in line
     assert "log repair" in line
 
@@ -145,7 +147,7 @@ async def test_wrong_leader_epochs_are_read_from_the_log(tmp_path, nonsense, cap
     async with serving(tmp_path) as node:
         assert node.partition("orders").epochs.entries == [(0, 0)]
     assert path.read_bytes() == intact
-    assert str(path) in caplog.text
+    assert f"{tmp_path}/orders-0/{path.name}" in caplog.text
 
 
 @pytest.mark.parametrize(
@@ -164,7 +166,7 @@ async def test_a_damaged_topic_id_affects_only_its_partition(tmp_path, nonsense,
         assert (await node.fetch("orders", 0)).error_code == ErrorCode.CORRUPT_MESSAGE
         assert (await node.produce("orders", batch_of(), index=1)).error_code == ErrorCode.NONE
     assert listing(data_dir / "orders-0") == before
-    assert str(data_dir / "orders-0" / name) in caplog.text
+    assert f"{data_dir}/orders-0/{name}" in caplog.text
 
 
 async def test_a_partition_is_opened_when_the_disk_has_space_again(tmp_path):
@@ -331,7 +333,7 @@ async def test_a_damaged_metadata_log_is_reported(tmp_path, damage, is_clean, is
     data = bytearray(path.read_bytes())
     data[damage] ^= 1
     path.write_bytes(data)
-    with pytest.raises(NodeError, match=str(path)) as error:
+    with pytest.raises(NodeError, match=f"{METADATA_DIRECTORY}/{LOG}") as error:
         async with serving(data_dir):
             pass
     assert "\n" not in str(error.value)

@@ -8,7 +8,7 @@ import pytest
 
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.log.checkpoints import CorruptCheckpoint
-from minikafka.broker.log.files import CorruptLog
+from minikafka.broker.log.files import CorruptLog, Files
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.metadata.image import Image
 from minikafka.broker.metadata.records import ProducerIdsReserved
@@ -190,7 +190,7 @@ async def test_each_voter_is_pinned_to_its_disk(tmp_path: Path) -> None:
         (follower, _) = await others(nodes)
         await follower.kill()
         for file in (follower.data_dir / METADATA_DIRECTORY).iterdir():
-            file.unlink()
+            Files().unlink(str(file))  # The objects of the node still have it open.
         (follower.data_dir / QUORUM_STATE).unlink()
         (follower.data_dir / QUORUM_MANIFEST).unlink()
         follower.confirmed = Confirmed()

@@ -95,7 +95,7 @@ def test_a_batch_with_a_lower_epoch_than_the_one_before_it_is_refused(tmp_path):
     path = write(tmp_path, BATCHES[1], 1)
     with pytest.raises(CorruptLog) as raised:
         end_offset(tmp_path, 2)
-    assert raised.value.path == str(path)
+    assert Path(raised.value.path) == path
     assert path.read_bytes() == BATCHES[1]
 
 

@@ -320,7 +320,7 @@ async def test_a_damaged_log_is_left_alone_and_the_others_are_compacted(
         assert damaged.damage is not None
         assert node.partition("zebras").cleaned_offset > 0
         assert path.read_bytes() == data
-        assert str(path) in caplog.text
+        assert segment.path("log") in caplog.text
 
 
 async def test_an_internal_error_in_one_log_does_not_stop_the_others(

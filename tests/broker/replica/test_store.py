@@ -182,7 +182,7 @@ def test_a_snapshot_is_flushed_with_the_roll_and_a_confirmed_one_is_kept(tmp_pat
     names = snapshots_in(tmp_path)
     assert (len(names), names[0]) == (KEPT_SNAPSHOTS + 1, confirmed)
     to_flush = partition.log.begin_flush().files
-    assert {str(tmp_path / "orders-0" / name) for name in names[1:]} <= set(to_flush)
+    assert {f"{tmp_path}/orders-0/{name}" for name in names[1:]} <= set(to_flush)
 
 
 def test_a_snapshot_on_a_full_disk_is_skipped(

@@ -60,7 +60,7 @@ def test_every_task_timer_and_thread_follows_the_rule_or_has_a_reason():
     for path in root.rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_text())):
             if name_of(node) in STARTERS and "guarded" not in map(name_of, node.args):
-                found[str(path.relative_to(root))] += 1
+                found[path.relative_to(root).as_posix()] += 1
     assert dict(found) == {path: count for path, (count, _) in WITHOUT_THE_RULE.items()}
 
 

@@ -126,6 +126,7 @@ print(statuses)
     assert (found, statuses) == (["ok", "warn", "bad"], [0, 0, 1])
 
 
+@pytest.mark.posix
 def test_the_file_system_is_that_of_the_innermost_mount(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,6 +1,7 @@
 """`minikafka log dump` on files that the broker's own log wrote, intact and damaged."""
 
 import json
+import os
 import subprocess
 import sys
 import tracemalloc
@@ -210,11 +211,11 @@ def test_verify_accepts_all_files_of_a_partition(minikafka: Command, directory: 
     outcome = minikafka("log", "dump", "--verify", *map(str, sorted(directory.iterdir())))
     assert outcome == (
         0,
-        f"{directory}/{0:020d}.index: 2 entries: no damage\n"
-        f"{directory}/{0:020d}.log: 3 batches, 4 records, 231 bytes: no damage\n"
-        f"{directory}/{0:020d}.timeindex: 2 entries: no damage\n"
-        f"{directory}/{4:020d}.snapshot: 0 producers: no damage\n"
-        f"{directory}/leader-epoch-checkpoint: 1 epoch: no damage\n",
+        f"{directory}{os.sep}{0:020d}.index: 2 entries: no damage\n"
+        f"{directory}{os.sep}{0:020d}.log: 3 batches, 4 records, 231 bytes: no damage\n"
+        f"{directory}{os.sep}{0:020d}.timeindex: 2 entries: no damage\n"
+        f"{directory}{os.sep}{4:020d}.snapshot: 0 producers: no damage\n"
+        f"{directory}{os.sep}leader-epoch-checkpoint: 1 epoch: no damage\n",
         "",
     )
 
@@ -338,7 +339,7 @@ def test_an_unreadable_or_unknown_file_is_reported_in_one_sentence(
     for path, status, sentence in (
         (tmp_path / "notes.txt", 2, "is not a file of a data directory"),
         (tmp_path / LOG_NAME, 1, "is not a regular file"),
-        (tmp_path / "gone" / LOG_NAME, 1, "No such file or directory"),
+        (tmp_path / "gone" / LOG_NAME, 1, "cannot read"),
     ):
         outcome = minikafka("log", "dump", str(path))
         assert (outcome.status, outcome.out, outcome.err.count("\n")) == (status, "", 1)

@@ -312,7 +312,7 @@ def test_only_stopped_nodes_of_the_same_cluster_are_started(tmp_path: Path) -> N
     with closing(Files().lock(str(tmp_path / "node-4" / LOCK_FILE))):
         assert last_node(tmp_path) == 2
     file.write_text("")
-    with pytest.raises(Failure, match=r"cannot read .*node-3/meta.properties"):
+    with pytest.raises(Failure, match=r"cannot read .*node-3.meta.properties"):
         last_node(tmp_path)
 
 

@@ -200,7 +200,7 @@ def test_a_data_directory_that_cannot_be_used_has_a_remedy(
     for arguments in (["serve", *ports], ["cluster", "--port", "0"]):
         outcome = minikafka(*arguments, "--data-dir", path)
         assert outcome.status == 1
-        assert f"{path}: File exists" in outcome.err
+        assert f"{path}: " in outcome.err
         assert "--data-dir" in outcome.err
 
 

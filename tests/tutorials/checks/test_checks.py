@@ -365,6 +365,7 @@ def test_a_reader_can_return_to_a_finished_chapter(
     assert file.read_text() == later
 
 
+@pytest.mark.posix
 def test_readers_measure_fsync_on_a_disk(monkeypatch: pytest.MonkeyPatch):
     """Many systems keep /tmp in memory."""
     monkeypatch.delenv("TMPDIR", raising=False)
