@@ -1,6 +1,7 @@
 """File access: appends write everything or nothing, and errors have the right type."""
 
 import asyncio
+import errno
 import os
 import queue
 import stat
@@ -22,6 +23,7 @@ from minikafka.broker.log.files import (
     StorageError,
     StorageFailed,
 )
+from minikafka.broker.log.system_calls import SystemCalls
 from minikafka.broker.log.trash import TRASH
 
 from ...support.waiting import DEADLINE_MS
@@ -90,13 +92,17 @@ def test_an_append_that_cannot_be_undone_is_a_disk_failure(files):
         files.open("/dev/full").append([b"x"])
 
 
-@pytest.mark.skipif(not os.path.exists("/dev/full"), reason="only Linux has /dev/full")
-@pytest.mark.posix
-def test_after_a_failed_flush_all_others_fail(files, tmp_path):
-    good = files.open(str(tmp_path / "log"), create=True)
+def test_after_a_failed_flush_all_others_fail(tmp_path):
+    class Failing(SystemCalls):
+        def fdatasync(self, descriptor: int) -> None:
+            if descriptor == broken.fileno():
+                raise OSError(errno.EIO, os.strerror(errno.EIO))
+
+    files = Files(Failing())
+    good, broken = (files.open(str(tmp_path / name), create=True) for name in ("good", "broken"))
     files.flush_now([good])
-    for unlucky in ([files.open("/dev/full")], [good], []):
-        with pytest.raises(StorageFailed, match="/dev/full"):
+    for unlucky in ([broken], [good], []):
+        with pytest.raises(StorageFailed, match="broken"):
             files.flush_now(unlucky)
 
 
