@@ -34,7 +34,7 @@ from multiprocessing.connection import Connection, Pipe, wait
 from multiprocessing.context import SpawnProcess
 from multiprocessing.process import BaseProcess
 from multiprocessing.util import Finalize
-from typing import Final, cast
+from typing import Any, Final, cast
 
 from ...hosting.system.processes import CAN_FORK, kill_group_of, lead_group, register_at_fork
 from ...hosting.system.signals import STOP_SIGNALS
@@ -260,7 +260,7 @@ class HandlerProcess:
         finally:
             theirs.close()
         self._kill = Finalize(None, _kill_group, (process,), exitpriority=0)
-        child = process, cast("Connection", ours)
+        child = process, cast("Any", ours)  # On Windows, it has another class.
         self._child = child
         return child
 
