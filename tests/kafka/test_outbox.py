@@ -5,6 +5,7 @@ import pytest
 from minikafka.testing.external import ExternalKafka
 
 from ..tasks.outbox.fixtures import app as app
+from ..tasks.outbox.fixtures import route as route
 from ..tasks.outbox.fixtures import servers as servers
 from ..tasks.outbox.test_event_order import check_the_order
 from ..tasks.outbox.test_events import check_refused_events, on_sqlite

@@ -5,13 +5,8 @@ import pytest
 from minikafka.tasks import Job
 
 from .fixtures import app as app
+from .fixtures import route as route
 from .fixtures import servers as servers
-
-
-@pytest.fixture
-def route():
-    """Return a function from the URL of a database to the one that the application uses."""
-    return lambda url: url
 
 
 @pytest.fixture

@@ -20,6 +20,12 @@ def servers():
         yield Servers(stack)
 
 
+@pytest.fixture
+def route():
+    """Return a function from the URL of a database to the one that the application uses."""
+    return lambda url: url
+
+
 @pytest.fixture(params=CASES)
 def app(request, servers, route, tmp_path, shared_broker, monkeypatch):
     kind, driver, set_up, *_ = *request.param.split("-"), "plain"
