@@ -73,11 +73,10 @@ class PartitionCopy:
     def is_new(self, offset: int) -> bool:
         """Count the record at this source offset, and return whether to write it."""
         self._count_before(offset)
+        self._count += 1
         if offset < self._saved.source:
-            self._count += 1
             self._count_at_saved = self._count
             return False
-        self._count += 1
         copied = self._count - self._count_at_saved
         self.progress = CopyProgress(offset + 1, self._saved.destination + copied)
         return self.progress.destination > self.end

@@ -22,9 +22,7 @@ from ...protocol.api.create_topics import (
     CreateTopicsResponse,
 )
 from ...protocol.api.describe_configs import DescribeConfigsResponse
-from ...protocol.api.metadata import (
-    MetadataResponseTopic,
-)
+from ...protocol.api.metadata import MetadataResponseTopic
 from ...protocol.errors import ErrorCode, KafkaError
 from ..lifecycle.tasks import BackgroundTask
 from ..network.metadata import TopicInfo

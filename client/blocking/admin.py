@@ -1,8 +1,6 @@
 """The blocking admin client, and the blocking view of dead letters; see `sync.py`."""
 
-from collections.abc import (
-    Mapping,
-)
+from collections.abc import Mapping
 from typing import Any, Self
 
 from .. import admin

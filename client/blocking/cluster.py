@@ -1,8 +1,6 @@
 """The blocking view of a cluster, its brokers, topics and partitions; see `sync.py`."""
 
-from collections.abc import (
-    Mapping,
-)
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Self
 

@@ -5,13 +5,7 @@ import contextlib
 import functools
 import inspect
 import sys
-from collections.abc import (
-    Awaitable,
-    Callable,
-    Iterable,
-    Iterator,
-    Mapping,
-)
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from typing import Any, Final, Self
 
 from ...protocol.topic_partition import TopicPartition
@@ -25,13 +19,7 @@ from ..record import ConsumerRecord
 from ..work.real_time import monotonic_s
 from .background_loop import background_loop
 from .lending import NO_OFFER, LendingConsumer, Offer
-from .wrappers import (
-    blocking,
-    finishing,
-    in_loop,
-    same_options,
-    starting,
-)
+from .wrappers import blocking, finishing, in_loop, same_options, starting
 
 FOR_EVER_MS: Final = 10**12
 
