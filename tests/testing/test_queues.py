@@ -1,9 +1,11 @@
 """`Queues` keeps a test away from the real cluster, and no task blocks its run."""
 
 import os
+from datetime import timedelta
 
 import pytest
 
+from minikafka.cli import main
 from minikafka.client.options.config_file import VARIABLE, read_client_config
 from minikafka.tasks import Pause, Queue, current_attempt
 from minikafka.testing import Broker, Queues, queue_names
@@ -43,6 +45,21 @@ def test_a_job_waits_for_the_clock_if_its_outage_lasts(kafka_queues, kafka_broke
     failures["long"] = 0
     kafka_broker.clock.advance(seconds=after_s or 1)
     assert kafka_queues.run(queue) == (1, 0, 0)
+
+
+def test_a_run_includes_the_retries_that_an_operator_has_made_due(kafka_queues):
+    queue = Queue("mail", retry_backoff_s=3600)
+
+    @queue.task
+    def send() -> None:
+        assert current_attempt() == 4
+
+    later = send.using(run_after=timedelta(hours=1)).enqueue()
+    send.enqueue()
+    for _ in range(3):
+        assert kafka_queues.run(queue) == (0, 1, 0)
+        assert main.run(["queue", "retry", "mail"]) == 0
+    assert (kafka_queues.run(queue), kafka_queues.enqueued(queue)) == ((1, 0, 0), [later])
 
 
 def test_a_name_stands_for_the_one_queue_that_has_it(kafka_queues, monkeypatch):
