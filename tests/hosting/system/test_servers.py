@@ -65,7 +65,7 @@ def is_free(lock: Path) -> bool:
 def assert_stops_cleanly(program: Console) -> None:
     program.press_ctrl_c()
     assert program.finish() == 0, program.output
-    assert "Traceback" not in program.output
+    assert "Traceback" not in program.output, program.output
     assert not open_ports(program)
 
 
