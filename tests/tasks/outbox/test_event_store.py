@@ -1,6 +1,7 @@
-"""Each condition in the SQL for events, on SQLite and without a broker."""
+"""Each condition in the SQL for events, without a broker and mostly on SQLite."""
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing
 from copy import copy
 
@@ -12,6 +13,8 @@ from minikafka.tasks.outbox.event import Event
 from minikafka.tasks.outbox.event_store import EventStore
 from minikafka.tasks.outbox.held_back import KEY_BITS, Lanes
 from minikafka.tasks.sqlalchemy import Outbox
+
+from .set_ups import MARIADB, MYSQL, PSYCOPG
 
 TOPIC = 1 << KEY_BITS
 """The first lane of a topic, and the number of its lanes."""
@@ -96,6 +99,24 @@ def test_a_relay_has_no_lease_after_its_successor_has_released_it(database, stor
     for held_us, until_us in (free_us, 5), (5, 6), (6, free_us):
         assert store.move_lease(held_us, until_us)
     assert (store.delete(store.read([1]), 5), store.move_lease(5, 7)) == (0, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("driver", [PSYCOPG, MARIADB, pytest.param(MYSQL, marks=pytest.mark.long)])
+def test_a_relay_deletes_nothing_while_another_one_is_taking_the_lease(servers, driver, tmp_path):
+    engine = sa.create_engine(servers.find(driver, tmp_path)[1], poolclass=sa.NullPool)
+    outbox = Outbox(engine, sa.MetaData())
+    outbox.table.create(engine)
+    with closing(outbox.service.database) as database, ThreadPoolExecutor(1) as thread:
+        store = EventStore(database)
+        _, held_us = store.lease()
+        insert(database, 1)
+        with engine.begin() as successor:
+            successor.execute(outbox.table.update().filter_by(id=-1).values(held_until_us=5))
+            deleting = thread.submit(store.delete, store.read([1]), held_us)
+            wait([deleting], timeout=0.5)  # Without a lock, it would not wait for the commit.
+        assert (deleting.result(), first(store)) == (0, [1])
+        assert store.delete(store.read([1]), 5) == 1
 
 
 def test_each_backend_of_django_has_its_own_events_and_lease(database):
