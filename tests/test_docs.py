@@ -67,6 +67,7 @@ from minikafka.testing.cluster import Cluster
 from minikafka.tutorials.checks import programs
 
 from .support import reference
+from .support.checkout import ROOT
 from .support.commands import read_output
 from .support.limits import with_current_values
 from .support.record_path import (
@@ -80,7 +81,6 @@ from .support.record_path import (
 from .support.state_diagrams import diagram
 from .support.waiting import DEADLINE_S, time_limit
 
-ROOT = Path(__file__).parent.parent
 DOCUMENTS = (*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md")))
 EXAMPLES = (*DOCUMENTS, ROOT / "tutorials/README.md", ROOT / "benchmarks/README.md")
 CLIENT = ROOT / "docs/client.md"

@@ -18,7 +18,8 @@ from minikafka import ConsumerRecord, RecordMetadata, serializers, sync
 from minikafka.client import errors
 from minikafka.protocol.errors import KafkaError
 
-ROOT = Path(__file__).parent.parent.parent
+from ..support.checkout import ROOT
+
 PUBLIC_TYPES = Path(__file__).parent / "public_types.py"
 
 

@@ -26,9 +26,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
+from ..support.checkout import ROOT
 from .mutations import MUTATIONS, STATES, Mutation
 
-ROOT = Path(__file__).parent.parent.parent
 COPIED = (
     "__init__.py",
     "serializers.py",

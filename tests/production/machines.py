@@ -24,11 +24,11 @@ from minikafka import read_client_config
 from minikafka.testing.ports import ReservedPorts
 
 from ..support import postgres
+from ..support.checkout import ROOT
 from ..support.postgres import Postgres
 from ..support.waiting import DEADLINE_S, block_until
 from . import programs
 
-ROOT = Path(__file__).parents[2]
 PAGE, OPERATIONS, UPGRADING = (
     (ROOT / f"docs/{name}.md").read_text() for name in ("production", "operations", "upgrading")
 )

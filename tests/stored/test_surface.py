@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from ..support.checkout import ROOT
 from .surface import MODULES, NAMES, Surface, breaks
 
-ROOT = Path(__file__).parents[2]
 IMPORT = re.compile(r"from (minikafka[\w.]*) import (\([^)]*|[\w, ]+)")
 RECORDS = sorted(Path(__file__).parent.glob("*/surface.json"))
 

@@ -23,7 +23,7 @@ from minikafka.tutorials.stages import (
     with_solution,
 )
 
-ROOT = Path(__file__).parent.parent.parent
+from ..support.checkout import ROOT
 
 
 @pytest.fixture(scope="module")

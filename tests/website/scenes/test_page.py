@@ -7,7 +7,6 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 from playwright.sync_api import FrameLocator, Locator, expect
@@ -15,6 +14,7 @@ from playwright.sync_api import FrameLocator, Locator, expect
 from minikafka.tutorials.checker.files import naive, solved
 from minikafka.website.scenes.build import PYODIDE
 
+from ...support.checkout import ROOT
 from ...support.waiting import DEADLINE_MS
 from ...tutorials.checker.answers import mistaken
 from ...ui.browser import PROGRAM
@@ -28,7 +28,6 @@ pytestmark = [
     ),
 ]
 
-ROOT = Path(__file__).parents[3]
 MAX_BYTES = 10_000_000
 MAX_BYTES_BEFORE_THE_CLICK = 1_000_000
 
