@@ -19,8 +19,8 @@ import tempfile
 from pathlib import Path
 from typing import Final
 
-from ..hosting.system.files import extended_path
-from ..hosting.system.processes import claim_directory, register_at_fork
+from ..hosting.system.files import claim_directory, extended_path
+from ..hosting.system.processes import register_at_fork
 
 PREFIX: Final = "minikafka-test-"
 MEMORY: Final = Path("/dev/shm")

@@ -60,6 +60,20 @@ def lock(descriptor: int) -> None:
     fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
+def claim_directory(path: os.PathLike[str]) -> int:
+    """Mark a directory as used until this process exits, or closes the returned descriptor.
+
+    Raises BlockingIOError if it is in use already, and other kinds of OSError.
+    """
+    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
+    try:
+        lock(descriptor)
+    except OSError:
+        os.close(descriptor)
+        raise
+    return descriptor
+
+
 def volume_space(path: str) -> tuple[int, int]:
     """Return the (total, available) bytes of the file system at `path`."""
     found = os.statvfs(path)

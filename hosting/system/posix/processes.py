@@ -5,7 +5,6 @@ import sys
 assert sys.platform != "win32"
 
 import contextlib
-import fcntl
 import os
 import signal
 import socket
@@ -67,20 +66,6 @@ def cpu_time_limit(limit_s: float) -> Generator[None]:
         yield
     finally:
         signal.setitimer(signal.ITIMER_VIRTUAL, 0)
-
-
-def claim_directory(path: os.PathLike[str]) -> int:
-    """Mark a directory as used until this process exits, or closes the returned descriptor.
-
-    Raises BlockingIOError if it is in use already, and other kinds of OSError.
-    """
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError:
-        os.close(descriptor)
-        raise
-    return descriptor
 
 
 def trim_heap() -> None:

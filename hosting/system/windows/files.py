@@ -35,7 +35,8 @@ BOOT_ID_PATH: str | None = None
 RETRY_DELAYS_S = (0.001, 0.01, 0.03, 0.1, 0.3, 0.5, 1.0)
 
 _GENERIC_READ, _GENERIC_WRITE, _DELETE = 0x8000_0000, 0x4000_0000, 0x1_0000
-_SHARE_READ_WRITE_DELETE = 7
+_SHARE_DELETE, _SHARE_READ_WRITE_DELETE = 4, 7
+_SHARING_VIOLATION = 32
 _CREATE_NEW, _OPEN_EXISTING, _OPEN_ALWAYS = 1, 3, 4
 _FILE_RENAME_INFO_EX = 22
 _REPLACE_WITH_POSIX_SEMANTICS = 3
@@ -116,6 +117,18 @@ def lock(descriptor: int) -> None:
         raise BlockingIOError(errno.EAGAIN, "the file is locked") from None
     finally:
         os.lseek(descriptor, 0, os.SEEK_SET)
+
+
+def claim_directory(path: os.PathLike[str]) -> int:
+    """Open a file in the directory that nobody else may open: directories cannot be locked."""
+    name = os.path.join(path, ".in-use")
+    try:
+        handle = _open_handle(name, _GENERIC_WRITE, _OPEN_ALWAYS, _SHARE_DELETE)
+    except OSError as error:
+        if error.winerror == _SHARING_VIOLATION:
+            raise BlockingIOError(errno.EAGAIN, "another process uses the directory") from None
+        raise
+    return _descriptor_of(handle, 0)
 
 
 def stat(path: str, *, follow_symlinks: bool = True) -> os.stat_result:
@@ -208,8 +221,9 @@ def extended_path(path: str) -> str:
     return f"\\\\?\\UNC{path[1:]}" if path.startswith("\\\\") else f"\\\\?\\{path}"
 
 
-def _open_handle(path: str, access: int, creation: int = _OPEN_EXISTING) -> int:
-    sharing = _SHARE_READ_WRITE_DELETE
+def _open_handle(
+    path: str, access: int, creation: int = _OPEN_EXISTING, sharing: int = _SHARE_READ_WRITE_DELETE
+) -> int:
     handle = _kernel.CreateFileW(extended_path(path), access, sharing, None, creation, 0, None)
     if handle == -1:
         code = ctypes.get_last_error()

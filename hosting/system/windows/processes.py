@@ -11,8 +11,6 @@ assert sys.platform == "win32"
 import _winapi
 import contextlib
 import ctypes
-import errno
-import msvcrt
 import os
 import shutil
 import signal
@@ -39,14 +37,9 @@ _CONTROL_C_EXIT: Final = 0xC000_013A
 _EXTENDED_LIMIT_INFORMATION: Final = 9
 _KILL_ON_JOB_CLOSE: Final = 0x2000
 _BREAKAWAY_OK: Final = 0x800
-_FILE_SHARE_DELETE: Final = 4
-_OPEN_ALWAYS: Final = 4
-_GENERIC_WRITE: Final = 0x4000_0000
-_SHARING_VIOLATION: Final = 32
 
 _kernel32: Final = ctypes.WinDLL("kernel32", use_last_error=True)
 _kernel32.CreateJobObjectW.restype = HANDLE
-_kernel32.CreateFileW.restype = ctypes.c_ssize_t
 _ntdll: Final = ctypes.WinDLL("ntdll")
 
 
@@ -224,17 +217,6 @@ def cpu_time_limit(limit_s: float) -> Generator[None]:
         is_done.set()
         thread.join()
         _kernel32.DeleteTimerQueueTimer(None, timer, None)
-
-
-def claim_directory(path: os.PathLike[str]) -> int:
-    """Open a file in the directory that nobody else may open: directories cannot be locked."""
-    name, access = os.path.join(path, ".in-use"), _GENERIC_WRITE
-    handle = _kernel32.CreateFileW(name, access, _FILE_SHARE_DELETE, None, _OPEN_ALWAYS, 0, None)
-    if handle != -1:
-        return msvcrt.open_osfhandle(handle, os.O_NOINHERIT)
-    if ctypes.get_last_error() == _SHARING_VIOLATION:
-        raise BlockingIOError(errno.EAGAIN, "another process uses the directory")
-    raise ctypes.WinError(ctypes.get_last_error())
 
 
 def trim_heap() -> None:

@@ -7,7 +7,8 @@ from subprocess import PIPE, TimeoutExpired
 
 import pytest
 
-from minikafka.hosting.system.processes import OUT_OF_TIME, ChildProcess, claim_directory
+from minikafka.hosting.system.files import claim_directory
+from minikafka.hosting.system.processes import OUT_OF_TIME, ChildProcess
 from minikafka.hosting.system.signals import SIGCONT, SIGKILL, SIGSTOP
 
 from ...support.console import Console
