@@ -301,14 +301,9 @@ class EnterKey:
     def __init__(self) -> None:
         self._presses = 0
 
-    @property
-    def is_available(self) -> bool:
-        """Whether this process gets the input of a terminal; one in the background does not."""
-        return has_keyboard()
-
     def count(self) -> int:
         """Return the number of times so far; several since the last call count as one."""
-        if self.is_available and take_enter():
+        if has_keyboard() and take_enter():
             self._presses += 1
         return self._presses
 
@@ -448,7 +443,7 @@ async def _wait_for_enter(
     count = enter.count()  # Before the hint, since the user may react at once.
     if has_page or _is_any_running(cluster):
         command = f"to restart it: minikafka {shell_join(node.command)}"
-        _show_line(node.node_id, "press Enter to restart it" if enter.is_available else command)
+        _show_line(node.node_id, "press Enter to restart it" if has_keyboard() else command)
     while has_page or _is_any_running(cluster):
         await asyncio.sleep(POLL_S)
         if node.is_running:

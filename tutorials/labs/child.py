@@ -128,7 +128,7 @@ def _first_line(output: IO[bytes]) -> str:
 
 
 def run(main: Callable[[Settings], Coroutine[Any, Any, None]], kind: type[Settings]) -> None:
-    """In the child: run `main` on uvloop, or on asyncio's own loop if uvloop is not installed."""
+    """In the child: run `main` on the kind of event loop that a node uses."""
     with asyncio.Runner(loop_factory=new_node_loop) as runner:
         runner.run(main(begin(kind)))
 
