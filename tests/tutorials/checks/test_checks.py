@@ -159,7 +159,7 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (3, "is_intact", "checksum(file.read())", "checksum(batch)", "is_intact"),
     (3, "is_intact", "start.magic == 2 and ", "", "field magic"),
     (3, "is_intact", "start.magic == 2", "start.magic >= 2", "field magic"),
-    (3, "is_intact", "start.checksum == ", "start.checksum <= ", "field checksum"),
+    (3, "is_intact", "start.checksum == ", "start.checksum <= ", "checksum"),
     (3, "is_intact", "len(batch) < HEADER_BYTES", "False", "See line"),
     (3, "is_intact", " and start.checksum == checksum(file.read())", "", "a changed byte"),
     (3, "read_entries", "if not is_intact(body):", "if False:", "a changed byte"),
