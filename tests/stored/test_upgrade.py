@@ -31,6 +31,7 @@ RELEASES = sorted(path.parent.name for path in Path(__file__).parent.glob("*/sur
 WITHOUT_TRANSACTIONS = "1618d42"
 WITHOUT_NEW_GROUPS = "e687fdc"
 WITHOUT_QUEUES = "3f07961"
+VERSION_0_6 = "5c02705c"
 BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
 
 # Clients leave the sockets of failed connections to the garbage collector.
@@ -69,7 +70,10 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_new_groups(rele
 @pytest.mark.parametrize(
     "release",
     effort.variants(
-        [each for each in RELEASES if each != WITHOUT_TRANSACTIONS], WITHOUT_PAUSES, LATEST
+        [each for each in RELEASES if each != WITHOUT_TRANSACTIONS],
+        WITHOUT_PAUSES,
+        VERSION_0_6,
+        LATEST,
     ),
     indirect=True,
 )
@@ -123,7 +127,7 @@ async def test_a_controller_of_a_release_registers_a_broker_with_listeners(
         await new.stop()
 
 
-@pytest.mark.long_except(WITHOUT_TRANSACTIONS, LATEST)
+@pytest.mark.long_except(WITHOUT_TRANSACTIONS, VERSION_0_6, LATEST)
 def test_a_node_can_return_to_a_release_with_its_directory(release, tmp_path):
     with (
         Broker(data_dir=tmp_path / "data") as new,
