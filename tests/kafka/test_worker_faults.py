@@ -7,6 +7,7 @@ from minikafka import AdminClient
 from ..chaos.worker_faults import DEAD_LETTER_TOPIC, DELAY_TOPIC, SHORT, TOPIC, FaultTrial
 from ..client import test_recreated_topics as recreated
 from ..client import test_worker_handovers as handovers
+from ..client.recreated_topic import Topic
 
 pytestmark = pytest.mark.long
 
@@ -22,7 +23,7 @@ test_stop = handovers.test_a_worker_that_stops_hands_over_what_its_long_job_does
 @pytest.fixture
 async def topic(kafka_with_groups):
     async with AdminClient(bootstrap_servers=kafka_with_groups.bootstrap_servers) as admin:
-        yield recreated.Topic(kafka_with_groups.bootstrap_servers, admin)
+        yield Topic(kafka_with_groups.bootstrap_servers, admin)
 
 
 async def test_faults_around_the_workers_lose_no_job(apache_kafka, topic, tmp_path):

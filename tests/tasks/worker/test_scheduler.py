@@ -160,7 +160,8 @@ def test_a_week_has_five_ticks_on_workdays_and_none_from_the_future(name, shared
             queues.run(queue)
             assert ticks[-1].timestamp() <= time.time() + clock.ahead_s
     assert ticks == sorted(set(ticks))
-    assert sorted(each.weekday() for each in ticks) == [0, 1, 2, 3, 4]
+    # Only a test that travels gets each day once: here, the first tick may precede the test.
+    assert [each.weekday() < 5 for each in ticks] == [True] * 5
 
 
 def test_ticks_and_delays_follow_a_test_that_travels_to_the_past(name, broker):
