@@ -35,6 +35,9 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
       - name: Allow user namespaces, without which some tests are skipped
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/programs install

@@ -21,6 +21,7 @@ from ..support.adapters.aiokafka_client import aiokafka
 from ..support.adapters.confluent_client import confluent
 from ..support.adapters.kafka_python_client import kafka
 from ..support.commands import read_until, running
+from ..support.effort import is_long
 from ..support.waiting import DEADLINE_MS, DEADLINE_S
 
 HERE = Path(__file__).parent
@@ -116,10 +117,11 @@ def with_kafkajs(printed: Printed, topic: str) -> str:
 
 
 def with_franz_go(printed: Printed, topic: str) -> str:
-    """Its compilation takes a minute, so it runs only where `make clients` has done that."""
-    if not (shutil.which("go") and (programs.CACHE / "franz-go").exists()):
+    """Its compilation takes a minute, so the default tier needs `make clients` first."""
+    if not (shutil.which("go") and (is_long() or (programs.CACHE / "franz-go").exists())):
         pytest.skip("franz-go is not compiled: `make clients` does that")
     module = programs.HERE / "franz-go"
+    subprocess.run(["go", "build", "-C", module, "./..."], check=True)  # without a deadline
     return output_of("go", "run", "-C", module, "./secured", printed.file, topic)
 
 
