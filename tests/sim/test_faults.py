@@ -137,13 +137,16 @@ def test_a_failed_flush_ends_the_run():
     "fault", [each for each in FAULTS if each[0] not in ("list", "read")], ids=name_of
 )
 def test_a_node_survives_the_failure_of_every_call(fault):
+    expected = {ErrorCode.KAFKA_STORAGE_ERROR, *AFTER_A_REFUSAL}
+    if fault[0] == ANY:  # A file that the disk cannot read counts as damaged.
+        expected.add(ErrorCode.CORRUPT_MESSAGE)
     for each in faults(fault):
         run = NodeRun(5, steps=7)
         run.disk.fault = each
         run.run()
         if run.failure is not None:
             assert each.struck, run.failure
-        assert set(run.errors) <= {ErrorCode.KAFKA_STORAGE_ERROR, *AFTER_A_REFUSAL}
+        assert set(run.errors) <= expected
         for way in (Way.KILLED, Way.NOTHING):
             image = crash(run.disk, way, Random(each.nth))
             if not is_new(image, run.promise, each.stays):
