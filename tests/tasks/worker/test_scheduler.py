@@ -160,8 +160,9 @@ def test_a_week_has_five_ticks_on_workdays_and_none_from_the_future(name, shared
             queues.run(queue)
             assert ticks[-1].timestamp() <= time.time() + clock.ahead_s
     assert ticks == sorted(set(ticks))
-    # Only a test that travels gets each day once: here, the first tick may precede the test.
-    assert [each.weekday() < 5 for each in ticks] == [True] * 5
+    # If the first advance ends in a weekend, it sends Friday's tick, and Thursday's is left out.
+    expected = [0, 1, 2, 4, 4] if weekday in (4, 5) else [0, 1, 2, 3, 4]
+    assert sorted(each.weekday() for each in ticks) == expected
 
 
 def test_ticks_and_delays_follow_a_test_that_travels_to_the_past(name, broker):
