@@ -2,10 +2,8 @@
 
 durations     how long repeated operations took
 exposition    Prometheus' text format
-page_server   serves metrics and health checks over HTTP
 log_format    log lines as text or as JSON
 printable     escapes control characters in names that clients chose
-side_server   runs the web UI or the Schema Registry beside a node
 interpreter   the variables with which a child process finds the same Python and packages
 installation  finds optional packages, and names the command that installs them
 system        everything that differs between operating systems

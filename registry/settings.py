@@ -6,10 +6,10 @@ from typing import Final, NamedTuple
 
 from ..client.options.security import connector_of
 from ..client.options.security_options import security_options_of
-from ..hosting.side_server import CannotServe, host_in_url, listen, parse_address
 from ..transport.addresses import format_address, is_loopback
 from ..transport.connector import Connector
 from ..transport.pem import blocks, load_identity, read_pem
+from ..transport.side_server import CannotServe, host_in_url, listen, parse_address
 from .formats.parsing import missing_packages
 
 NAME: Final = "the Schema Registry"

@@ -16,4 +16,6 @@ send_buffer          sends bytes and parts of files, in order
 addresses            addresses as text, and whether they are local
 descriptors          divides the limit of file descriptors between sockets and files
 http_server          a small HTTP server, for metrics and the test kit
+page_server          serves metrics and health checks over HTTP
+side_server          runs the web UI or the Schema Registry beside a node
 """

@@ -8,8 +8,8 @@ import secrets
 from typing import Final
 
 from ..hosting.installation import how_to_install
-from ..hosting.side_server import CannotServe, host_in_url, listen, parse_address
 from ..transport.addresses import format_address, is_loopback
+from ..transport.side_server import CannotServe, host_in_url, listen, parse_address
 
 TOKEN_BYTES: Final = 18
 

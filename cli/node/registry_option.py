@@ -25,7 +25,7 @@ registry_option: Final = click.option(
 @contextmanager
 def reported() -> Generator[None]:
     """Raise Failure if the registry or the web UI cannot start in the block."""
-    from ...hosting.side_server import CannotServe  # Imported on use, for a fast start.
+    from ...transport.side_server import CannotServe  # Imported on use, for a fast start.
 
     try:
         yield

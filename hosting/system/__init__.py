@@ -1,7 +1,7 @@
 """Everything that differs between operating systems. No other package asks for the platform.
 
 Each module offers one set of names. Most take them from the module of the same name in `posix` or
-in `windows`. This package imports nothing else of minikafka, so every layer may use it.
+in `windows`. This package imports nothing else of minikafka.
 
 clock          a monotonic clock that tests cannot freeze
 files          opens, flushes, locks, renames and deletes files

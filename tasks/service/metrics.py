@@ -11,8 +11,8 @@ from typing import Final
 from ...client.worker import Worker
 from ...hosting.durations import Durations
 from ...hosting.exposition import Family, Page, format_labels
-from ...hosting.page_server import PROMETHEUS_TEXT
 from ...transport.http_server import Response
+from ...transport.page_server import PROMETHEUS_TEXT
 from ..outbox.backlog import Backlog
 from ..worker.queue_worker import QueueWorker
 

@@ -108,7 +108,7 @@ async def _metrics_port(
         yield
         return
     try:
-        from ...hosting.page_server import PageServer
+        from ...transport.page_server import PageServer
         from .metrics import page  # Imported on use: its package is optional.
     except ModuleNotFoundError as error:
         remedy = how_to_install("prometheus-client")

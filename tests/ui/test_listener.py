@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from minikafka.hosting.side_server import CannotServe
+from minikafka.transport.side_server import CannotServe
 from minikafka.ui.listener import Listener
 
 

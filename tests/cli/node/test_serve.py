@@ -31,7 +31,7 @@ FORBIDDEN_AT_START = (
     "minikafka.broker.transaction",
     "minikafka.client",
     "minikafka.hosting.exposition",
-    "minikafka.hosting.page_server",
+    "minikafka.transport.page_server",
     "minikafka.protocol.api.incremental_alter_configs",
     "minikafka.testing",
     "minikafka.transport.http_server",

@@ -10,8 +10,8 @@ from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 from typing import Final, TypeAlias
 
-from ..transport.addresses import Address, is_loopback, without_port
-from ..transport.http_server import HttpServer, Limits, Request, Response
+from .addresses import Address, is_loopback, without_port
+from .http_server import HttpServer, Limits, Request, Response
 
 LIMITS: Final = Limits(
     head_bytes=8 << 10, body_bytes=0, connections=50, request_timeout_s=5, response_timeout_s=30

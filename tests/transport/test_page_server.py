@@ -7,9 +7,9 @@ from http import HTTPStatus
 import pytest
 import pytest_asyncio
 
-from minikafka.hosting.page_server import LIMITS, PageServer
 from minikafka.transport import http_server
 from minikafka.transport.http_server import Response
+from minikafka.transport.page_server import LIMITS, PageServer
 
 from ..broker.metrics.pages import exchange, get
 from ..support.waiting import DEADLINE_S

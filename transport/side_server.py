@@ -21,10 +21,10 @@ import threading
 from collections.abc import Callable, Coroutine, Mapping
 from typing import Any, Final, Self
 
-from ..transport.addresses import EVERY_INTERFACE, format_address, host_and_port
-from .interpreter import PYTHON_VARIABLES
-from .system.processes import ChildProcess, on_end_of_input, open_shared_socket
-from .system.sockets import new_loop, refuse_shared_port
+from ..hosting.interpreter import PYTHON_VARIABLES
+from ..hosting.system.processes import ChildProcess, on_end_of_input, open_shared_socket
+from ..hosting.system.sockets import new_loop, refuse_shared_port
+from .addresses import EVERY_INTERFACE, format_address, host_and_port
 
 STOP_TIMEOUT_S: Final = 5.0
 
