@@ -13,6 +13,7 @@ import platform
 import shutil
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
 from enum import StrEnum
 from importlib.metadata import PackageNotFoundError, version
 from typing import Final, NamedTuple
@@ -43,6 +44,7 @@ from ...protocol.compression import CompressionType, compress, decompress
 from ...protocol.crc32c import crc32c
 from ...protocol.errors import ErrorCode
 from ...protocol.schema import schema_of
+from ...transport.addresses import format_address
 from ...transport.connection import Connection
 from ...transport.connector import Connector
 from .. import command
@@ -306,6 +308,7 @@ async def broker_findings(bootstrap: Bootstrap, is_expected: bool) -> list[Findi
         findings += await _broker(bootstrap.connector, host, port, is_expected)
     if any(each.check == "advertised" and each.status is Status.OK for each in findings):
         findings += await _cluster(bootstrap) + await _between_nodes(bootstrap)
+        findings += await _different_clusters(bootstrap)
     return findings
 
 
@@ -332,6 +335,29 @@ async def _broker(connector: Connector, host: str, port: int, is_expected: bool)
     security = ok("security", f"{host}:{port} accepts this client by {connector.security_protocol}")
     is_secured = connector.tls is not None or connector.login is not None
     return [apis, *([security] if is_secured else []), *advertised]
+
+
+async def _different_clusters(bootstrap: Bootstrap) -> list[Finding]:
+    """Warn if the bootstrap addresses lead to more than one cluster."""
+    addresses = [format_address(*each) for each in parse_servers(bootstrap.servers)]
+    ids = await asyncio.gather(*(_cluster_id(replace(bootstrap, servers=e)) for e in addresses))
+    found = {address: each for address, each in zip(addresses, ids, strict=True) if each}
+    if len(set(found.values())) < 2:
+        return []
+    members = ", ".join(f"{address} to {each}" for address, each in found.items())
+    sentence = (
+        f"these addresses belong to different clusters ({members}), so clients would split their "
+        "records between them: list the nodes of one cluster, such as that of `minikafka cluster`"
+    )
+    return [warn("addresses", sentence)]
+
+
+async def _cluster_id(bootstrap: Bootstrap) -> str | None:
+    try:
+        async with await command.connect_admin(bootstrap, TIMEOUT_MS) as admin:
+            return (await admin.describe_cluster()).cluster_id
+    except KafkaError:
+        return None  # The check of the broker has reported it.
 
 
 async def _cluster(bootstrap: Bootstrap) -> list[Finding]:

@@ -53,6 +53,21 @@ def test_an_unreachable_advertised_address_is_bad(minikafka: Command, tmp_path: 
     assert "--advertise" in sentence
 
 
+def test_addresses_of_different_clusters_get_a_warning(
+    minikafka: Command, shared_broker: Broker
+) -> None:
+    one = shared_broker.bootstrap_servers
+    with Broker(node_id=2) as other:
+        both = f"{one},{other.bootstrap_servers}"
+        outcome = minikafka("doctor", "-o", "json", "-b", both)
+    status, sentence = findings_of(outcome)["addresses"]
+    assert (outcome.status, status) == (0, "warn")
+    assert all(each in sentence for each in both.split(","))
+    # Neither a broker that is down nor a second name of a broker is another cluster.
+    outcome = minikafka("doctor", "-o", "json", "-b", f"{both},localhost:{shared_broker.port}")
+    assert "addresses" not in findings_of(outcome)
+
+
 def test_a_missing_broker_is_bad_only_if_its_address_was_given(
     minikafka: Command, monkeypatch: pytest.MonkeyPatch
 ) -> None:
