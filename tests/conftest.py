@@ -19,6 +19,7 @@ from minikafka.hosting.system.sockets import new_loop, new_node_loop, raise_desc
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 from minikafka.testing.environment import ADDRESS_VARIABLES
+from minikafka.testing.ports import HOST, ReservedPorts
 
 from .support import effort, tiers
 
@@ -124,6 +125,16 @@ def restored_cluster_variables() -> Iterator[None]:
             os.environ.pop(name, None)
         else:
             os.environ[name] = value
+
+
+@pytest.fixture
+def closed_address() -> Iterator[str]:
+    """HOST:PORT at which connections are refused.
+
+    A socket that is bound but does not listen would not do, because macOS then gives no answer.
+    """
+    reserved = ReservedPorts(1)
+    yield f"{HOST}:{reserved.numbers[0]}"  # noqa: PT022 - keeps the reservation during the test
 
 
 @pytest.fixture

@@ -30,6 +30,8 @@ jobs:
           init-shell: none
       - name: Allow user namespaces, in which Wine runs
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Let strace attach to nodes, without which the tests of disk faults are skipped
+        run: sudo sysctl kernel.yama.ptrace_scope=0
       - run: bash .ci/run
 
   # `run` has the oldest Python, and thus the oldest Django. Here pip installs the newest Django.

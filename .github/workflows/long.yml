@@ -40,6 +40,8 @@ jobs:
           init-shell: none
       - name: Allow user namespaces, without which some tests are skipped
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Let strace attach to nodes, without which the tests of disk faults are skipped
+        run: sudo sysctl kernel.yama.ptrace_scope=0
       - run: .ci/programs install
       - name: Run the tests
         env:

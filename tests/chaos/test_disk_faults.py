@@ -6,6 +6,7 @@ and nothing is acknowledged after that. In either case every acknowledged record
 """
 
 import asyncio
+import gc
 import re
 import shutil
 import subprocess
@@ -125,8 +126,10 @@ class Orders:
 async def orders_of(node: Broker) -> AsyncIterator[Orders]:
     """A connection to the node."""
     client = await RawClient.connect(("127.0.0.1", node.port))
-    yield Orders(client)
-    await client.close()
+    try:
+        yield Orders(client)
+    finally:
+        await client.close()
 
 
 async def read_all(node: Broker) -> list[bytes]:
@@ -149,19 +152,16 @@ class Strace:
 
     def _wait_until_attached(self, node: Broker) -> None:
         """Every thread of the node says who traces it, unless a call has already failed."""
-        assert self._process.stderr is not None
         tasks = Path(f"/proc/{node.pid}/task")
         while node.is_running and not _are_traced(tasks):
             if self._process.poll() is not None and node.is_running:
-                reason = self._process.stderr.read()
+                _, reason = self._process.communicate()
                 pytest.skip(f"strace cannot trace a process here: {reason.strip()}")
 
     def detach(self) -> None:
         """Let the calls succeed again."""
         self._process.terminate()
-        self._process.wait(DEADLINE_S)
-        if self._process.stderr is not None:
-            self._process.stderr.close()
+        self._process.communicate(timeout=DEADLINE_S)
 
 
 def _are_traced(tasks: Path) -> bool:
@@ -172,6 +172,19 @@ def _are_traced(tasks: Path) -> bool:
 
 
 needs_strace = pytest.mark.skipif(STRACE is None, reason="strace is not installed")
+
+
+def test_a_test_that_may_not_use_strace_is_skipped_and_leaks_nothing(broker, monkeypatch):
+    """On Ubuntu, only root may attach strace. The warning about a leak would fail a later test."""
+    monkeypatch.setitem(globals(), "STRACE", "false")
+
+    async def attach() -> None:
+        async with orders_of(broker):
+            Strace(broker, "fsync:error=EIO")
+
+    with pytest.raises(pytest.skip.Exception):
+        asyncio.run(attach())
+    gc.collect()
 
 
 @pytest.mark.long_except("os")

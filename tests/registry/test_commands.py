@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from http.client import HTTPException
 from itertools import count
+from urllib.error import URLError
 
 import pytest
 
@@ -87,8 +88,9 @@ def test_a_node_and_a_cluster_have_a_registry_until_they_stop(line, tmp_path):
             user = (tmp_path / "security/first-user").read_text().strip()
             access = {"user": user, "authority": str(tmp_path / "security/ca.pem")}
         assert register(url, 1, **access) == 1
-    with pytest.raises(OSError, match="refused"):
+    with pytest.raises(URLError) as failure:
         register(url, 1, **access)
+    assert isinstance(failure.value.reason, ConnectionRefusedError)
 
 
 def test_the_command_ends_cleanly_after_sigterm(shared_broker):

@@ -1,5 +1,6 @@
 """Which nodes of a cluster vote, how they find each other, and how they start and stop together."""
 
+import errno
 import socket
 import sys
 from collections.abc import Sequence
@@ -124,7 +125,7 @@ def test_a_cluster_with_a_paused_broker_can_be_stopped():
 def test_no_other_program_gets_the_port_of_a_broker_that_is_down():
     with Broker() as broker, socket.socket() as other:
         broker.kill()
-        with pytest.raises(OSError, match="in use"):
+        with pytest.raises(OSError, check=lambda error: error.errno == errno.EADDRINUSE):
             other.bind((HOST, broker.port))
         assert broker.start().bootstrap_servers == f"{HOST}:{broker.port}"
 

@@ -81,7 +81,7 @@ def test_an_append_to_a_full_disk_leaves_the_file_unchanged(tmp_path):
     lines = done.stdout.splitlines()
     assert [line.split()[0] for line in lines] == ["600", "600", "1000"]
     assert "only 400 of 600 bytes" in lines[0]
-    assert "File too large" in lines[2]
+    assert os.strerror(errno.EFBIG) in lines[2]
     assert (tmp_path / "log").read_bytes() == b"x" * 600 + b"y" * 400
 
 
@@ -184,7 +184,7 @@ def test_a_file_stays_open_while_it_is_referenced(files, tmp_path):
     assert file.pread(10, 0) == b"still here"
     descriptor = file.fileno()
     del file
-    with pytest.raises(OSError, match=r"Errno 9|WinError 6"):
+    with pytest.raises(OSError, check=lambda error: error.errno == errno.EBADF):
         os.fstat(descriptor)
 
 

@@ -1,7 +1,9 @@
 """The cluster secret: only peers that prove to know it can send the requests of nodes."""
 
 import asyncio
+import errno
 import logging
+import os
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 from pathlib import Path
@@ -180,7 +182,7 @@ async def test_nodes_with_different_secrets_refuse_each_other(
 @pytest.mark.parametrize(
     ("content", "sentence"),
     [
-        (None, "No such file or directory"),
+        (None, os.strerror(errno.ENOENT)),
         (b"", "the cluster secret must have 16 to 4096 bytes, not 0"),
         (b"  short \n", "must have 16 to 4096 bytes, not 5"),
         (b"x" * 5000, "must have 16 to 4096 bytes, not 5000"),

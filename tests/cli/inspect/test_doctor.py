@@ -40,16 +40,15 @@ def test_no_check_fails_with_a_working_broker(on_broker: Command, shared_broker:
 
 
 @pytest.mark.slow
-def test_an_unreachable_advertised_address_is_bad(minikafka: Command, tmp_path: Path) -> None:
-    with socket.socket() as taken:  # Bound but not listening: connections are refused.
-        taken.bind(("127.0.0.1", 0))
-        address = f"127.0.0.1:{taken.getsockname()[1]}"
-        with Broker("--advertise", address, data_dir=tmp_path / "node-1") as node:
-            outcome = minikafka("doctor", "-o", "json", "-b", node.bootstrap_servers)
+def test_an_unreachable_advertised_address_is_bad(
+    minikafka: Command, tmp_path: Path, closed_address: str
+) -> None:
+    with Broker("--advertise", closed_address, data_dir=tmp_path / "node-1") as node:
+        outcome = minikafka("doctor", "-o", "json", "-b", node.bootstrap_servers)
     assert (outcome.status, outcome.err) == (1, "minikafka: failed checks: advertised\n")
     status, sentence = findings_of(outcome)["advertised"]
     assert status == "bad"
-    assert f"broker 1 advertises {address}" in sentence
+    assert f"broker 1 advertises {closed_address}" in sentence
     assert "--advertise" in sentence
 
 
@@ -69,16 +68,13 @@ def test_addresses_of_different_clusters_get_a_warning(
 
 
 def test_a_missing_broker_is_bad_only_if_its_address_was_given(
-    minikafka: Command, monkeypatch: pytest.MonkeyPatch
+    minikafka: Command, monkeypatch: pytest.MonkeyPatch, closed_address: str
 ) -> None:
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
-        address = f"127.0.0.1:{taken.getsockname()[1]}"
-        named = minikafka("doctor", "-o", "json", "-b", address)
-        monkeypatch.setattr(
-            "minikafka.cli.inspect.doctor.parse_servers", lambda _: (_split(address),)
-        )
-        unnamed = minikafka("doctor", "-o", "json")
+    named = minikafka("doctor", "-o", "json", "-b", closed_address)
+    monkeypatch.setattr(
+        "minikafka.cli.inspect.doctor.parse_servers", lambda _: (_split(closed_address),)
+    )
+    unnamed = minikafka("doctor", "-o", "json")
     assert named.status == 1
     assert findings_of(named)["broker"][0] == "bad"
     assert unnamed.status == 0

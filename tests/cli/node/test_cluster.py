@@ -145,6 +145,7 @@ def test_ctrl_c_stops_every_node_cleanly(minikafka: Command, tmp_path: Path) -> 
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="it finds the child processes in /proc")
 def test_a_cluster_can_be_stopped_while_it_starts(tmp_path: Path) -> None:
     process = subprocess.Popen(command(tmp_path), stderr=subprocess.PIPE, text=True)
     children = Path(f"/proc/{process.pid}/task/{process.pid}/children")

@@ -1,5 +1,6 @@
 """`minikafka run`: a command gets a broker of its own, and nothing is left of it."""
 
+import errno
 import os
 import signal
 import socket
@@ -203,13 +204,15 @@ def test_wrong_usage_is_reported(
     assert outcome.err.count("\n") == 1
 
 
+@pytest.mark.posix
 def test_a_file_that_is_not_executable_is_reported(minikafka: Command, tmp_path: Path):
     """Git on Windows adds scripts such as gradlew without the right to execute them."""
     script = tmp_path / "gradlew"
     script.touch(0o644)
     outcome = minikafka("run", str(script), "test")
     assert outcome.status == 127
-    assert outcome.err.startswith(f"minikafka: cannot run {script}: Permission denied; `chmod +x")
+    reason = os.strerror(errno.EACCES)
+    assert outcome.err.startswith(f"minikafka: cannot run {script}: {reason}; `chmod +x")
 
 
 CONSUME = """

@@ -120,6 +120,7 @@ def test_a_data_directory_in_use_is_rejected(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [tmp_path / LOCK_FILE]
 
 
+@pytest.mark.posix
 def test_an_unwritable_data_directory_is_rejected(minikafka: Command) -> None:
     outcome = minikafka("serve", "--listen", "127.0.0.1:0", "--data-dir", "/proc/minikafka")
     assert outcome.status == 1

@@ -1,6 +1,8 @@
 """`minikafka produce` and `minikafka consume` against a real broker."""
 
+import errno
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -261,13 +263,15 @@ def test_an_invalid_topic_name_is_reported(on_broker: Command) -> None:
 
 
 @pytest.mark.usefixtures("on_broker")
+@pytest.mark.skipif(not os.path.exists("/dev/full"), reason="only Linux has /dev/full")
 def test_a_full_disk_is_reported_in_one_sentence(shared_broker: Broker) -> None:
     shared_broker.produce("full", b"line")
     arguments = [sys.executable, "-m", "minikafka.cli.main", "consume", "full", "--exit-at-end"]
     with open("/dev/full", "wb") as full:
         process = subprocess.run(arguments, stdout=full, stderr=subprocess.PIPE, check=False)
     assert process.returncode == 1
-    assert process.stderr == b"minikafka: cannot write to stdout: No space left on device\n"
+    reason = os.strerror(errno.ENOSPC)
+    assert process.stderr.decode() == f"minikafka: cannot write to stdout: {reason}\n"
 
 
 @pytest.mark.long

@@ -1,7 +1,7 @@
 """Wrong usage is reported in one sentence with exit status 2, and a missing broker with 3."""
 
-import socket
-from collections.abc import Iterator
+import os
+import re
 from pathlib import Path
 
 import click
@@ -13,14 +13,6 @@ from minikafka.cli.main import COMMANDS, SECTIONS, LazyGroup, cli
 from minikafka.client.errors import CannotConnect
 
 from ...support.commands import Command, run_process
-
-
-@pytest.fixture
-def closed_address() -> Iterator[str]:
-    """An address without a broker: connections are refused, because the socket does not listen."""
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
-        yield f"127.0.0.1:{taken.getsockname()[1]}"
 
 
 def _commands() -> list[tuple[str, ...]]:
@@ -212,7 +204,7 @@ def test_a_data_directory_that_cannot_be_used_has_a_remedy(
         ("cluster-info",),
         ("group", "list"),
         ("consume", "t"),
-        ("produce", "t", "--file", "/dev/null"),
+        ("produce", "t", "--file", os.devnull),
         ("bench", "consume"),
     ],
     ids=" ".join,
@@ -222,7 +214,8 @@ def test_a_missing_broker_is_status_3(
 ) -> None:
     outcome = minikafka(*arguments, "-b", closed_address)
     assert outcome.status == 3
-    assert f"{closed_address}: Connection refused" in outcome.err
+    # The reason after the address is in the system's own words and language.
+    assert re.search(rf"{closed_address}: \S", outcome.err)
 
 
 @pytest.mark.parametrize(

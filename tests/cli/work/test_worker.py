@@ -264,12 +264,12 @@ def test_the_broker_gets_the_session_timeout(on_broker: Command, topic: str):
     assert "session timeout" in err
 
 
-def test_without_a_broker_or_a_port_for_metrics_it_does_not_start(minikafka: Command):
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
+def test_without_a_broker_or_a_port_for_metrics_it_does_not_start(
+    minikafka: Command, closed_address
+):
+    arguments = "worker", "jobs:waiting", *WHERE, "-b", closed_address
+    assert minikafka(*arguments).status == 3
+    with socket.create_server(("127.0.0.1", 0)) as taken:
         address = f"127.0.0.1:{taken.getsockname()[1]}"
-        arguments = "worker", "jobs:waiting", *WHERE, "-b", address
-        assert minikafka(*arguments).status == 3
-        taken.listen()
         status, _, err = minikafka(*arguments, "--metrics", address)
     assert (status, err.count("\n")) == (1, 1)

@@ -2,7 +2,6 @@
 
 import os
 import signal
-import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -49,15 +48,12 @@ def run(broker: Broker, name: str, *arguments: str) -> str:
 
 @pytest.mark.long_except("producer.py")
 @pytest.mark.parametrize("name", NAMES)
-def test_without_a_broker_a_demo_has_help_and_one_line_of_error(name: str):
-    with socket.socket() as unused:
-        unused.bind(("127.0.0.1", 0))
-        servers = f"127.0.0.1:{unused.getsockname()[1]}"
-        helped, failed = start(servers, name, "--help"), start(servers, name)
+def test_without_a_broker_a_demo_has_help_and_one_line_of_error(name: str, closed_address: str):
+    helped, failed = start(closed_address, name, "--help"), start(closed_address, name)
     assert (helped.returncode, helped.stderr) == (0, "")
     assert f"tutorials/demos/{name}" in helped.stdout
     assert (failed.returncode, failed.stdout, failed.stderr.count("\n")) == (3, "", 1)
-    assert servers in failed.stderr
+    assert closed_address in failed.stderr
 
 
 def test_the_demos_write_share_and_process_orders_and_show_the_cluster(broker: Broker):
