@@ -12,13 +12,16 @@ while a response may still hold the earlier file.
 Some file systems need free space for a rename. On a full disk, files are therefore removed at once.
 """
 
+import logging
 import os
 from collections.abc import Sequence
 
-from .files import DiskFull, Files
+from .files import DirectoryInUse, DiskFull, Files
 
 DELETED_ENDING = "-delete"
 MAX_NAME_BYTES = 255
+
+log = logging.getLogger("minikafka.files")
 
 
 def delete_logs(files: Files, directories: Sequence[str]) -> None:
@@ -31,6 +34,9 @@ def delete_logs(files: Files, directories: Sequence[str]) -> None:
                 files.rename(directory, new_name)
             except DiskFull:
                 files.remove_directory(directory)
+            except DirectoryInUse as error:
+                # It still has its topic id, so no new topic of this name will use its records.
+                log.warning("the files of a deleted partition stay on the disk: %s", error)
             else:
                 doomed.append(new_name)
     remove_in_background(files, doomed)

@@ -11,6 +11,10 @@ for them would stall other topics. So a data directory on such a drive gets one 
 Whoever locks the data directory next completes the noted moves, and empties the trash. So a move is
 atomic if the process is killed. It is not flushed, and therefore not atomic if the power fails.
 
+Another program can get in the way of a move, without any fault of the disk. If it holds the old
+directory, as a terminal does, that directory stays behind empty. If it holds a file, the move is
+undone. In both cases, no records are separated from the topic id in their directory.
+
 Releases that do not know the trash remove it at their start, because of the ending of its name.
 """
 
@@ -24,6 +28,10 @@ from .system_calls import DIRECTORY_MODE, FILE_MODE, OPEN_FLAGS, SystemCalls
 TRASH = "trash-delete"
 GONE_ENDING = ".gone"
 TRIAL_NAME = "trial-deletion.tmp"
+
+
+class FileInUse(OSError):
+    """A directory keeps its name and its files, because another program holds one of them."""
 
 
 class Trash:
@@ -59,12 +67,17 @@ class Trash:
         calls.unlink(path)
 
     def move_directory(self, source: str, target: str) -> None:
-        """Give a directory of the data directory an unused name, by moving each of its files."""
+        """Give a directory of the data directory an unused name, by moving each of its files.
+
+        Raises FileInUse if one of them cannot be moved.
+        """
         self._ensure_directory(self._path)
         self._calls.mkdir(f"{self.data_dir}/{target}", DIRECTORY_MODE)
         self._write_note(source, target)
         try:
             self._complete_move(source, target)
+        except FileInUse:
+            raise
         except OSError as error:
             # The node must stop, even if the disk is only full. If it used the old name again, its
             # next start would move the new files.
@@ -91,13 +104,21 @@ class Trash:
             name in names and self._is_directory(f"{self.data_dir}/{name}")
             for name in (source, target)
         ):
-            self._complete_move(source, target)
+            with suppress(FileInUse):
+                self._complete_move(source, target)
         else:  # The move had not begun, or it had ended.
             self.unlink(f"{self._path}/{target}")
 
     def _complete_move(self, source: str, target: str) -> None:
-        self._move_files(f"{self.data_dir}/{source}", f"{self.data_dir}/{target}")
-        self.unlink(f"{self._path}/{target}")
+        old, new = f"{self.data_dir}/{source}", f"{self.data_dir}/{target}"
+        note = f"{self._path}/{target}"
+        try:
+            self._move_files(old, new)
+        except PermissionError as error:
+            self._move_files(new, old)
+            self.unlink(note)
+            raise FileInUse(errno.EBUSY, "another program uses a file in it") from error
+        self.unlink(note)
 
     def _move_files(self, source: str, target: str) -> None:
         calls = self._calls
@@ -113,7 +134,8 @@ class Trash:
                     raise
                 self._ensure_directory(new)
                 self._move_files(old, new)
-        calls.rmdir(source)
+        with suppress(OSError):  # Windows has several errors for a directory that is in use.
+            calls.rmdir(source)
 
     def _write_note(self, source: str, target: str) -> None:
         with self._opened(f"{self._path}/{target}") as note:

@@ -9,7 +9,6 @@ share them (hard links), and no records are copied. A log without records is not
 
 import json
 import os
-import shutil
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -99,8 +98,8 @@ def place_logs(
 
 def _place_log(source: str, target: str, end_offset: int) -> None:
     """Replace the empty log that the broker has created."""
-    shutil.rmtree(target)
-    os.mkdir(target)
+    for name in os.listdir(target):  # Windows may refuse to remove the directory itself.
+        os.unlink(os.path.join(target, name))
     for name in os.listdir(source):
         os.link(os.path.join(source, name), os.path.join(target, name))
     Path(target, f"{end_offset:020d}.log").touch()

@@ -158,9 +158,11 @@ def delete(node: TestedNode, body: dict[str, Any], name: str) -> None:
     _load(node, name)
     # The broker may have a shared segment open, which `shutil` cannot always remove on Windows.
     root = f"{node.data_dir}/{DIRECTORY}/{name}"
+    node.files.unlink(f"{root}/{DESCRIPTION}")
     for each in node.files.list_directory(root):
         node.files.remove_directory(f"{root}/{each}")
-    node.files.remove_directory(root)
+    if not node.files.list_directory(root):  # Windows may keep empty directories.
+        node.files.remove_directory(root)
 
 
 async def _submit(node: TestedNode, command: Command) -> int:
@@ -254,11 +256,12 @@ def _options(node: TestedNode) -> dict[str, str]:
 
 def _load(node: TestedNode, name: str) -> dict[str, Any]:
     """Return the description of a snapshot; raises NotFound."""
-    known = _names(node)
+    root = Path(node.data_dir, DIRECTORY)
+    known = [each for each in _names(node) if (root / each / DESCRIPTION).exists()]
     if name not in known:
         existing = ", ".join(known) or "none"
         raise NotFound(f"unknown snapshot {name!r}; existing snapshots: {existing}")
-    return json.loads(Path(node.data_dir, DIRECTORY, name, DESCRIPTION).read_bytes())
+    return json.loads((root / name / DESCRIPTION).read_bytes())
 
 
 def _names(node: TestedNode, pattern: str = ".*") -> list[str]:

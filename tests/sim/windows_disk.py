@@ -24,6 +24,8 @@ class WslDisk(SimulatedDisk):
         self.violations: list[str] = []
         """The refused calls, except renames of directories, which the broker may try."""
         self._deleted: dict[Node, str] = {}
+        self.blocked: dict[str, int] = {}
+        """The paths that another program holds, with the error for removing or renaming them."""
 
     def open(self, path: str, flags: int, mode: int = 0o777) -> int:
         self._refuse_deleted(path)
@@ -47,6 +49,7 @@ class WslDisk(SimulatedDisk):
             super().unlink(path)
 
     def rmdir(self, path: str) -> None:
+        self._refuse_blocked(path)
         for name in list(self._directory(path).content):
             self._refuse_deleted(f"{path}/{name}")
         super().rmdir(path)
@@ -56,8 +59,10 @@ class WslDisk(SimulatedDisk):
         if self._is_open(self._find(target)):
             self._refuse(f"{target} is open")
         node = self._find(source)
-        if isinstance(node, DirectoryNode) and not self._can_rename(node):
+        is_blocked = any(f"{each}/".startswith(f"{source}/") for each in self.blocked)
+        if isinstance(node, DirectoryNode) and (is_blocked or not self._can_rename(node)):
             raise PermissionError(errno.EACCES, "Permission denied", source)
+        self._refuse_blocked(source)
         if node is None or posixpath.dirname(source) == posixpath.dirname(target):
             super().replace(source, target)
             return
@@ -78,6 +83,10 @@ class WslDisk(SimulatedDisk):
 
     def _is_open(self, node: Node | None) -> bool:
         return any(each.node is node for each in list(self._open.values()))
+
+    def _refuse_blocked(self, path: str) -> None:
+        if path in self.blocked:
+            raise OSError(self.blocked[path], "another program holds it", path)
 
     def _refuse_deleted(self, path: str) -> None:
         if path in self._deleted.values():

@@ -24,7 +24,7 @@ import struct
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from ctypes.wintypes import DWORD, HANDLE, LPCWSTR, LPVOID
-from stat import IO_REPARSE_TAG_MOUNT_POINT, S_ISDIR, S_ISREG
+from stat import IO_REPARSE_TAG_MOUNT_POINT, S_ISDIR, S_ISREG, S_IWRITE
 from threading import Event, Lock
 from typing import TypeVar
 
@@ -159,8 +159,11 @@ def mkdir(path: str, mode: int = 0o777) -> None:
 
 
 def rmdir(path: str) -> None:
-    """Remove an empty directory."""
-    _retry(lambda: os.rmdir(extended_path(path)))
+    """Remove an empty directory, even if OneDrive has marked it as read-only."""
+    with suppress(OSError):
+        os.chmod(extended_path(path), S_IWRITE)
+    # An empty directory does no harm, so it is not worth blocking the node for long.
+    _retry(lambda: os.rmdir(extended_path(path)), RETRY_DELAYS_S[:2])
 
 
 def unlink(path: str) -> None:
@@ -250,9 +253,9 @@ def _replace_open_file(source: str, target: str) -> bool:
     return bool(is_renamed)
 
 
-def _retry(call: Callable[[], Result]) -> Result:
-    """Repeat a call for about two seconds while another program holds its file."""
-    for delay_s in RETRY_DELAYS_S:
+def _retry(call: Callable[[], Result], delays_s: Sequence[float] = RETRY_DELAYS_S) -> Result:
+    """Repeat a call while another program holds its file, by default for about two seconds."""
+    for delay_s in delays_s:
         with suppress(PermissionError):
             return call()
         Event().wait(delay_s)  # A user's test may have mocked `time.sleep`.

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from minikafka.broker.log.deletion import DELETED_ENDING, delete_logs
-from minikafka.broker.log.files import DiskFull, File, Files, StorageFailed
+from minikafka.broker.log.files import DirectoryInUse, DiskFull, File, Files, StorageFailed
 from minikafka.broker.log.trash import TRASH
 
 from ...sim.crash import Way, crash
@@ -105,6 +105,37 @@ def test_a_log_is_created_again_while_its_deleted_files_are_open(disk):
     assert all(each.pread(100, 0) == each.path.encode() for each in held)
     start(killed := crash(disk, Way.KILLED, Random(1)))
     assert killed.listdir("/data") == [".lock"]
+
+
+@pytest.mark.parametrize("code", [errno.EACCES, errno.ENOTEMPTY, errno.EINVAL])
+@pytest.mark.parametrize("is_full", [False, True])
+def test_a_directory_that_cannot_be_removed_stays_empty(disk, code, is_full, caplog):
+    open_log(files := start(disk))
+    disk.blocked = {LOG: code, f"{LOG}.0-delete": code}
+    disk.capacity_bytes = disk.used_bytes() if is_full else None
+    delete_logs(files, [LOG])
+    assert (start(disk).list_directory(LOG), contents(disk), caplog.records) == ([], {}, [])
+
+
+def test_other_disks_report_a_directory_that_cannot_be_removed():
+    open_log(files := start(disk := SimulatedDisk()))
+    disk.fault = Fault("rmdir", 0, errno.EIO)
+    with pytest.raises(StorageFailed):
+        files.remove_directory(LOG)
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_a_move_is_undone_if_another_program_holds_a_file_even_after_a_kill(disk, name):
+    open_log(files := start(disk))
+    disk.blocked = {f"{LOG}/{name}": errno.EACCES}
+    before, kills = contents(disk), kills_of(disk)
+    with pytest.raises(DirectoryInUse):
+        files.rename(LOG, f"{LOG}.0-stray")
+    assert contents(disk) == before
+    for killed in kills:
+        killed.blocked = disk.blocked
+        start(killed)
+        assert contents(killed) == before
 
 
 def test_a_full_disk_within_a_move_stops_the_node(disk):
