@@ -1,5 +1,6 @@
 """Commands and workers behave alike on all systems: text, pipes, wildcards and Ctrl-C."""
 
+import json
 import os
 import subprocess
 import sys
@@ -66,6 +67,13 @@ def test_pipes_keep_all_bytes_and_only_file_names_have_wildcards(shared_broker):
     assert minikafka("consume", "fruit", "--exit-at-end", "--format", r"%k*%v\n").stdout == lines
     dump = minikafka("log", "dump", "--records", f"{shared_broker.data_dir}/fruit-0/*.log")
     assert ("사과".encode() in dump.stdout) == (os.name == "nt")  # Elsewhere, the shell expands it.
+
+
+def test_json_in_a_pipe_survives_the_code_page_of_powershell(shared_broker):
+    shared_broker.produce("saved", value := "café 사과 🍎")
+    saved = minikafka("consume", "saved", "-o", "json", "--exit-at-end").stdout
+    assert json.loads(saved)["value"] == value
+    assert saved.isascii() == (os.name == "nt")
 
 
 def test_produce_ends_at_ctrl_c_and_consume_with_its_reader():
