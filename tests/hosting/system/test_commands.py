@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -11,6 +12,7 @@ import click
 import pytest
 
 from minikafka.cli.main import COMMANDS, cli, run
+from minikafka.hosting.system.processes import running_command
 from minikafka.hosting.system.terminal import shell_export, shell_join
 from minikafka.testing import Broker
 
@@ -110,6 +112,20 @@ def test_a_worker_finishes_its_job_after_ctrl_c(option):
         assert worker.finish() == 0, worker.output
     assert "bye 민수" in worker.output
     assert "Traceback" not in worker.output
+
+
+@on_windows
+@pytest.mark.parametrize(("name", "file"), [("./gradlew", "gradlew.bat"), ("npm", "bin/npm.cmd")])
+@pytest.mark.parametrize("is_old_python", [False, True])
+def test_a_batch_file_wins_over_the_shell_script_beside_it(name, file, is_old_python, monkeypatch):
+    os.mkdir("bin")
+    monkeypatch.setenv("PATH", os.path.abspath("bin"), prepend=os.pathsep)
+    Path(file).write_text("@exit 7")
+    (script := Path(file).with_suffix("")).write_text("#!/bin/sh")
+    if is_old_python:
+        monkeypatch.setattr(shutil, "which", lambda _: str(script))
+    with running_command([name], os.environ) as process:
+        assert process.wait(DEADLINE_S) == 7
 
 
 @on_windows
