@@ -56,3 +56,10 @@ def test_json_distinguishes_null_from_empty() -> None:
     fields = json.loads(json_line(NULLS._replace(value=b"")))
     assert fields["key"] is None
     assert fields["value"] == ""
+
+
+def test_json_in_ascii_has_the_same_content() -> None:
+    record = RECORD._replace(value="café 사과 🍎 \\é \x7f".encode(), headers=(("é", b"1"),))
+    plain, escaped = json_line(record), json_line(record, is_ascii=True)
+    assert (plain.isascii(), escaped.isascii(), b"\x7f" in escaped) == (False, True, False)
+    assert json.loads(escaped) == json.loads(plain)
