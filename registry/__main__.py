@@ -1,4 +1,4 @@
-"""Serves the registry on an open socket until the parent process ends; see `process`."""
+"""Serves the registry on open sockets until the parent process ends; see `process`."""
 
 import logging
 import socket
@@ -9,7 +9,7 @@ from .server import serve
 from .settings import Identity, Settings
 
 
-async def _serve(fields: dict[str, Any], listening: socket.socket) -> None:
+async def _serve(fields: dict[str, Any], listening: list[socket.socket]) -> None:
     identity = fields.pop("identity")
     await serve(Settings(**fields, identity=identity and Identity(*identity)), listening)
 

@@ -8,7 +8,7 @@ class RegistryProcess(ServerProcess):
     """A child process that serves a registry on a listener, from `start` to the end of a block."""
 
     def __init__(self, listener: Listener) -> None:
-        super().__init__(__package__ or "", listener.socket)
+        super().__init__(__package__ or "", listener.sockets)
         self._listener = listener
 
     def start(self, settings: Settings) -> str:

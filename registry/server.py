@@ -129,20 +129,21 @@ class RegistryServer(HttpServer):
 
 
 async def serve(
-    settings: Settings, listening: socket.socket, on_ready: Callable[[], None] | None = None
+    settings: Settings, listening: list[socket.socket], on_ready: Callable[[], None] | None = None
 ) -> None:
-    """Serve a listening socket until this task is cancelled.
+    """Serve the sockets of a `Listener` until this task is cancelled.
 
     With `on_ready`, first read the topic, and raise RegistryError if that fails.
     """
     logging.getLogger("minikafka.client").setLevel(logging.ERROR)  # Responses have the errors.
-    server = RegistryServer(settings, is_local=is_loopback(listening.getsockname()[0]))
+    server = RegistryServer(settings, is_local=is_loopback(listening[0].getsockname()[0]))
     tls = settings.identity.load() if settings.identity else None
     try:
         if on_ready is not None:
             await server.store.read()
             on_ready()
-        await server.serve_socket(listening, tls)
+        for each in listening:
+            await server.serve_socket(each, tls)
         while True:
             await asyncio.sleep(CERTIFICATE_CHECK_S)
             if settings.identity is not None and tls is not None:

@@ -1,13 +1,22 @@
 """The settings of a registry, its address, and the check that it is as closed as its cluster."""
 
+import socket
 import ssl
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Final, NamedTuple
 
 from ..client.options.security import connector_of
 from ..client.options.security_options import security_options_of
-from ..transport.addresses import format_address, is_loopback
+from ..transport.addresses import (
+    EVERY_INTERFACE,
+    IPV4_LOOPBACK,
+    IPV6_LOOPBACK,
+    format_address,
+    is_loopback,
+)
 from ..transport.connector import Connector
+from ..transport.localhost import localhost_conflict
 from ..transport.pem import blocks, load_identity, read_pem
 from ..transport.side_server import CannotServe, host_in_url, listen, parse_address
 from .formats.parsing import missing_packages
@@ -50,7 +59,7 @@ class Settings(NamedTuple):
 
 
 class Listener:
-    """The listening socket of a registry."""
+    """The listening sockets of a registry. With 127.0.0.1 it takes ::1 too, for `localhost`."""
 
     def __init__(self, address: str, option: str, *, is_insecure: bool = False) -> None:
         """Listen on HOST:PORT, the value of `option`; port 0 takes a free one.
@@ -61,8 +70,22 @@ class Listener:
             raise CannotServe(f"{NAME} needs {missing}")
         self._host, port = parse_address(address, option)
         self._is_insecure = is_insecure
-        self.socket = listen(self._host, port, option, NAME)
-        self._port: int = self.socket.getsockname()[1]
+        self.sockets = [listen(self._host, port, option, NAME)]
+        host, port = self.sockets[0].getsockname()[:2]
+        self._port: int = port
+        serves_localhost = host in (IPV4_LOOPBACK, EVERY_INTERFACE[0])
+        self.warning = localhost_conflict(port) if serves_localhost else ""
+        """The message for the user if another program may get the clients of `localhost`."""
+        if host == IPV4_LOOPBACK:
+            with suppress(OSError):  # The port is in use there, or the machine has no IPv6.
+                self.sockets += [
+                    socket.create_server((IPV6_LOOPBACK, port), family=socket.AF_INET6)
+                ]
+
+    def close(self) -> None:
+        """Stop listening."""
+        for each in self.sockets:
+            each.close()
 
     def url(self, settings: Settings) -> str:
         """Return the URL; raises CannotServe if the registry would be more open than it should."""

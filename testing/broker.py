@@ -29,7 +29,7 @@ from .directories import new_directory, remove_directory, working_directory
 from .faults import Faults
 from .forked_process import BrokerFailed, ForkedProcess
 from .own_options import OwnOptions
-from .ports import HOST, ReservedPorts
+from .ports import HOST, ReservedPorts, check_localhost
 from .state import ControlledKafka
 
 if TYPE_CHECKING:
@@ -210,6 +210,8 @@ class Broker(ControlledKafka):
     def start(self) -> Self:
         """Start unless it runs, and return when it accepts clients. Raises BrokerFailed."""
         self._load_client()
+        if not self.is_running:
+            check_localhost(self.port)
         self.launch()
         return self.wait_until_ready()
 

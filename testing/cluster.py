@@ -20,7 +20,7 @@ from .clock_file import read_ahead_s, write_ahead_s
 from .directories import new_directory, remove_directory
 from .faults import Fault, Faults
 from .own_options import OwnOptions
-from .ports import HOST, ReservedPorts, why_unavailable
+from .ports import HOST, ReservedPorts, check_localhost, why_unavailable
 from .state import ControlledKafka
 
 if TYPE_CHECKING:
@@ -203,8 +203,11 @@ class Cluster(ControlledKafka):
         """
         if self._first_port:  # The other nodes would wait for one that cannot listen.
             for broker in self.brokers.values():
-                if not broker.is_running and (reason := why_unavailable(broker.port)):
+                if broker.is_running:
+                    continue
+                if reason := why_unavailable(broker.port):
                     raise BrokerFailed(reason)
+                check_localhost(broker.port)
         for broker in self.brokers.values():
             broker.launch()
 

@@ -15,6 +15,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from ..hosting.system.sockets import CAN_RESERVE_PORTS, refuse_shared_port, reuse_address
+from ..transport.localhost import localhost_conflict
+from .notices import warn
 
 HOST: Final = "127.0.0.1"
 
@@ -48,6 +50,13 @@ def why_unavailable(port: int) -> str:
             stop = "stop the program that uses this port, or " if is_used else ""
             return f"cannot listen on {HOST}:{port}: {error.strerror}; {stop}choose another port"
     return ""
+
+
+def check_localhost(port: int) -> None:
+    """Warn if a test that connects to `localhost` may reach another program on this port."""
+    # If 127.0.0.1 is taken too, the start fails with an error that says so.
+    if port and (conflict := localhost_conflict(port)) and not why_unavailable(port):
+        warn(conflict)
 
 
 def _close(descriptors: Sequence[int]) -> None:

@@ -15,6 +15,7 @@ from ..transport.side_server import CannotServe
 from .broker import SECURE, Broker, BrokerFailed
 from .cluster import Cluster
 from .kafka import Kafka
+from .notices import warn
 from .ports import HOST, why_unavailable
 
 
@@ -58,6 +59,8 @@ class Registry:
         try:
             listener = Listener(f"{HOST}:{self._port}", "--registry")
             process = self._stack.enter_context(RegistryProcess(listener))
+            if listener.warning:
+                warn(listener.warning)
             self.url = process.start(settings_for(self._kafka))
         except CannotServe as error:
             self.close()

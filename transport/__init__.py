@@ -14,6 +14,7 @@ connection           the client's side: sends requests, and matches the response
 control_connection   the same for the control port
 send_buffer          sends bytes and parts of files, in order
 addresses            addresses as text, and whether they are local
+localhost            finds another program that would get the clients of localhost
 descriptors          divides the limit of file descriptors between sockets and files
 http_server          a small HTTP server, for metrics and the test kit
 page_server          serves metrics and health checks over HTTP

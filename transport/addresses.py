@@ -8,7 +8,9 @@ if TYPE_CHECKING:
 Address = tuple[str, int]
 
 EVERY_INTERFACE = ("0.0.0.0", "::")
-_LOOPBACK = ("127.0.0.1", "localhost", "::1")
+IPV4_LOOPBACK = "127.0.0.1"
+IPV6_LOOPBACK = "::1"
+_LOOPBACK = (IPV4_LOOPBACK, "localhost", IPV6_LOOPBACK)
 
 
 def host_and_port(text: str, option_name: str) -> Address:

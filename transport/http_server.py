@@ -93,11 +93,11 @@ class _Connection:
 
 
 class HttpServer(ABC):
-    """Listens on one address, and passes each readable request to `respond`."""
+    """Accepts connections, and passes each readable request to `respond`."""
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
-        self._listener: asyncio.Server | None = None
+        self._listeners: list[asyncio.Server] = []
         self._is_closed = False
         self._connections: dict[asyncio.StreamReader, _Connection] = {}
         """The open connections, oldest first."""
@@ -113,20 +113,21 @@ class HttpServer(ABC):
     async def serve(self, host: str, port: int) -> tuple[str, int]:
         """Start to accept connections, and return the address; OSError if it is not available."""
         limit = self._limits.head_bytes
-        self._listener = await asyncio.start_server(self._accept, host, port, limit=limit)
-        return self._listener.sockets[0].getsockname()[:2]
+        self._listeners.append(await asyncio.start_server(self._accept, host, port, limit=limit))
+        return self._listeners[-1].sockets[0].getsockname()[:2]
 
     async def serve_socket(self, listening: "socket", tls: "SSLContext | None" = None) -> None:
         """Start to accept the connections of a socket that listens already."""
-        self._listener = await asyncio.start_server(
+        listener = await asyncio.start_server(
             self._accept, sock=listening, ssl=tls, limit=self._limits.head_bytes
         )
+        self._listeners.append(listener)
 
     def close(self) -> None:
         """Accept no further connections."""
         self._is_closed = True
-        if self._listener is not None:
-            self._listener.close()
+        for listener in self._listeners:
+            listener.close()
 
     async def stop(self) -> None:
         """Accept no further connections, and close the open ones."""

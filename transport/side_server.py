@@ -18,7 +18,7 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import Any, Final, Self
 
 from ..hosting.interpreter import PYTHON_VARIABLES
@@ -63,9 +63,9 @@ def host_in_url(host: str) -> str:
 
 
 class ServerProcess:
-    """A child process that serves a listening socket, from `_launch` to the end of a block."""
+    """A child process that serves listening sockets, from `_launch` to the end of a block."""
 
-    def __init__(self, package: str, listening: socket.socket) -> None:
+    def __init__(self, package: str, listening: Sequence[socket.socket]) -> None:
         self._package, self._listening = package, listening
         self._process: ChildProcess | None = None
 
@@ -74,7 +74,7 @@ class ServerProcess:
 
     def __exit__(self, *error: object) -> None:
         """Stop the child."""
-        self._listening.close()
+        self._close_sockets()
         if self._process is None:
             return
         # With a timeout, `communicate` would call `time.sleep`, which a test may have replaced.
@@ -85,27 +85,33 @@ class ServerProcess:
         finally:
             timer.cancel()
 
+    def _close_sockets(self) -> None:
+        for each in self._listening:
+            each.close()
+
     def _launch(self, settings: Mapping[str, Any]) -> None:
         self._process = ChildProcess(
             ["-P", "-m", self._package],
-            sockets=[self._listening],
+            sockets=self._listening,
             stdin=subprocess.PIPE,
             env={**os.environ, **PYTHON_VARIABLES},
             encoding="utf-8",
         )
-        self._listening.close()  # So that clients notice if the child has exited.
+        self._close_sockets()  # So that clients notice if the child has exited.
         if self._process.stdin is not None:
             self._process.stdin.write(json.dumps([settings, *self._process.shared_sockets]) + "\n")
             self._process.stdin.flush()
 
 
-def run_child(serve: Callable[[dict[str, Any], socket.socket], Coroutine[Any, Any, None]]) -> None:
-    """In the child, call `serve` with the settings and the socket; cancel it when stdin ends."""
-    settings, shared = json.loads(sys.stdin.readline())
+def run_child(
+    serve: Callable[[dict[str, Any], list[socket.socket]], Coroutine[Any, Any, None]],
+) -> None:
+    """In the child, call `serve` with the settings and the sockets; cancel it when stdin ends."""
+    settings, *shared = json.loads(sys.stdin.readline())
 
     async def serve_until_parent_ends() -> None:
         loop = asyncio.get_running_loop()
-        serving = loop.create_task(serve(settings, open_shared_socket(shared)))
+        serving = loop.create_task(serve(settings, [open_shared_socket(each) for each in shared]))
 
         def stop() -> None:
             with contextlib.suppress(RuntimeError):  # The server has ended by itself.

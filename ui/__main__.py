@@ -9,9 +9,9 @@ from ..transport.side_server import run_child
 from .server import Settings, serve
 
 
-async def _serve(fields: dict[str, Any], listening: socket.socket) -> None:
+async def _serve(fields: dict[str, Any], listening: list[socket.socket]) -> None:
     connector = connector_of(security_options_of(fields.pop("client_properties")))
-    await serve(Settings(**fields, connector=connector), listening)
+    await serve(Settings(**fields, connector=connector), listening[0])
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ class UiProcess(ServerProcess):
     """A child process that serves the web UI on a listener, from `start` to the end of a block."""
 
     def __init__(self, listener: Listener) -> None:
-        super().__init__(__package__ or "", listener.socket)
+        super().__init__(__package__ or "", [listener.socket])
         self._listener = listener
 
     def start(

@@ -25,7 +25,14 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
-from ...transport.addresses import EVERY_INTERFACE, Address, format_address, is_name
+from ...transport.addresses import (
+    EVERY_INTERFACE,
+    IPV4_LOOPBACK,
+    IPV6_LOOPBACK,
+    Address,
+    format_address,
+    is_name,
+)
 from .broker import SECURITY_PROTOCOLS, BrokerConfig, parse_address, split_list
 from .options import ConfigError, shown
 
@@ -33,8 +40,6 @@ CONTROL_PORT_DISTANCE = 10_000
 LAST_PORT = 65_535
 PLAINTEXT: Final = "PLAINTEXT"
 """The default security protocol. The listener that --listen opens has the name of its protocol."""
-IPV4_LOOPBACK: Final = "127.0.0.1"
-IPV6_LOOPBACK: Final = "::1"
 _LISTENER = re.compile(r"([\w.-]+)://(\[[^\]]+\]|[^:\[\]]*):(\d{1,5})", re.ASCII)
 _REPLACED_OPTIONS = {
     "listen": "listeners",
@@ -74,13 +79,17 @@ def client_address(config: BrokerConfig) -> Address:
     return host, port
 
 
-def adds_ipv6_loopback(config: BrokerConfig) -> bool:
-    """Return whether the listener on 127.0.0.1 also accepts clients on ::1; raises ConfigError.
+def adds_ipv6_loopback(config: BrokerConfig, listener: str) -> bool:
+    """Return whether a listener for clients also accepts them on ::1; raises ConfigError.
 
-    The name localhost often stands for both, and kcat gives up if the first one refuses it. The
-    option `listeners` is taken literally, because it can give ::1 to another listener.
+    The name localhost often stands for 127.0.0.1 and ::1, and kcat gives up if the first one
+    refuses it. A host in the option `listeners` is taken literally. Without a host, Kafka listens
+    on all addresses of IPv6 too. Here that could open a node whose firewall covers only IPv4.
     """
-    return not config.listeners and client_address(config)[0] == IPV4_LOOPBACK
+    if not config.listeners:
+        return client_address(config)[0] == IPV4_LOOPBACK
+    listeners = _read_listeners(config.listeners, "listeners")
+    return any(name == listener and not host for name, host, _ in listeners)
 
 
 def inter_broker_listener(config: BrokerConfig) -> str:

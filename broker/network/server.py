@@ -10,14 +10,13 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from ...hosting.system.sockets import closed_peers
+from ...transport.addresses import EVERY_INTERFACE, IPV4_LOOPBACK, IPV6_LOOPBACK, Address
 from ...transport.descriptors import first_refused_descriptor
 from ...transport.framing import FrameBuffers
+from ...transport.localhost import localhost_conflict
 from ..config.addresses import (
-    IPV4_LOOPBACK,
-    IPV6_LOOPBACK,
     PLAINTEXT,
     adds_ipv6_loopback,
-    client_listeners,
     control_listener,
     secure_listeners,
     security_protocol,
@@ -80,6 +79,8 @@ class Server:
         self._connections: dict[Connection, None] = {}
         self._memory_bytes = 0
         self._listeners: list[asyncio.Server] = []
+        self._bound: dict[Address, str] = {}
+        """The name of the listener at each bound address."""
         self._is_closed = False
         self._sweep: asyncio.TimerHandle | None = None
         self._sweeps = 0
@@ -108,6 +109,7 @@ class Server:
         if not server.sockets:  # asyncio skips an address if the machine lacks its family.
             raise OSError(errno.EAFNOSUPPORT, os.strerror(errno.EAFNOSUPPORT))
         self._listeners.append(server)
+        self._bound |= {each.getsockname()[:2]: listener for each in server.sockets}
         return server.sockets[0].getsockname()[:2]
 
     async def serve(self, context: Context) -> None:
@@ -117,20 +119,25 @@ class Server:
             await self.admission.open(context.controller)
         for listener in self._listeners:
             await listener.start_serving()
-        if self._listeners and adds_ipv6_loopback(context.config):
-            await self._add_ipv6_loopback()
+        for (host, port), name in list(self._bound.items()):
+            if host in (IPV4_LOOPBACK, EVERY_INTERFACE[0]):
+                await self._claim_localhost(port, name)
         self._sweep = self._loop.call_later(
             SWEEP_INTERVAL_S, guarded(self._sweep_connections, "closing idle connections")
         )
 
-    async def _add_ipv6_loopback(self) -> None:
-        """Let the only listener accept clients on ::1 too, if its port is available there."""
-        port = self._listeners[0].sockets[0].getsockname()[1]
-        try:
-            await self.bind(IPV6_LOOPBACK, port, client_listeners(self.context.config)[0].name)
-            await self._listeners[-1].start_serving()
-        except OSError as error:
-            log.debug("not listening on [%s]:%d: %s", IPV6_LOOPBACK, port, error)
+    async def _claim_localhost(self, port: int, listener: str) -> None:
+        """Give a listener its port on ::1 if it may have it, or warn if another program has it."""
+        if self._bound.keys() & {(IPV6_LOOPBACK, port), (EVERY_INTERFACE[1], port)}:
+            return  # The options give it to a listener of this node.
+        if conflict := localhost_conflict(port):
+            log.warning("%s", conflict)
+        elif adds_ipv6_loopback(self.context.config, listener):
+            try:
+                await self.bind(IPV6_LOOPBACK, port, listener)
+                await self._listeners[-1].start_serving()
+            except OSError as error:
+                log.debug("not listening on [%s]:%d: %s", IPV6_LOOPBACK, port, error)
 
     def connect(self, listener: str = PLAINTEXT) -> asyncio.BufferedProtocol:
         """Return the protocol for a new socket of this listener."""
@@ -157,7 +164,8 @@ class Server:
         if self._is_closed:  # The event loop has accepted the connection just before.
             return False
         session = connection.session
-        if session.local_address[0] == IPV6_LOOPBACK and adds_ipv6_loopback(self.context.config):
+        is_on_ipv6 = session.local_address[0] == IPV6_LOOPBACK
+        if is_on_ipv6 and adds_ipv6_loopback(self.context.config, session.listener):
             # ACLs and the advertised address must not depend on how a client resolves localhost.
             session.peer_host = IPV4_LOOPBACK
             session.local_address = IPV4_LOOPBACK, session.local_address[1]

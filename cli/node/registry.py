@@ -1,6 +1,7 @@
 """`minikafka registry`: runs a Schema Registry for any Kafka cluster, until Ctrl-C."""
 
 import logging
+from contextlib import closing
 
 import click
 
@@ -67,9 +68,9 @@ def registry(
         await command.check_advertised(bootstrap)
         line = f"Schema Registry of {bootstrap}: {url}"
         try:
-            await serve(settings, listener.socket, lambda: click.echo(line))
+            await serve(settings, listener.sockets, lambda: click.echo(line))
         except RegistryError as error:
             raise Failure(f"cannot read the schemas: {error}") from error
 
-    with listener.socket, reported():
+    with closing(listener), reported():
         command.run_until_terminated(work(listener.url(settings)))

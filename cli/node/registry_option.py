@@ -1,5 +1,6 @@
 """The option --registry of the commands that start nodes, which starts a Schema Registry."""
 
+import logging
 from collections.abc import Generator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
@@ -38,4 +39,7 @@ def listen_for_registry(address: str, option: str, *, is_insecure: bool) -> "Lis
     from ...registry.settings import Listener
 
     with reported():
-        return Listener(address, option, is_insecure=is_insecure)
+        listener = Listener(address, option, is_insecure=is_insecure)
+    if listener.warning:
+        logging.getLogger("minikafka.registry").warning("%s", listener.warning)
+    return listener

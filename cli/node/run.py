@@ -7,7 +7,7 @@
     stop the brokers and remove their data
     exit with the status of the command                     128 + N if signal N ended it
 
-Nothing else is printed, so that the output is that of the command, unless an option is ignored or a
+Nothing else is printed, so that the output is that of the command, unless there is a warning or a
 broker has exited. With --redeliver, a line for each consumer group says whether it has received
 duplicates.
 """
@@ -169,7 +169,9 @@ def run(
     try:
         with as_messages():
             cluster = Cluster(*options, nodes=nodes, node_id=node_id, port=port)
-        with Child() as child, cluster:
+        with Child() as child, ExitStack() as running:
+            with as_messages():
+                running.enter_context(cluster)
             for name, count in partitions.items():
                 cluster.create_topic(name, count)
             faults = [cluster.faults.redeliver(group) for group in redelivered]
@@ -193,7 +195,8 @@ def start_registry(stack: ExitStack, cluster: Cluster, port: int) -> dict[str, s
     """Start a Schema Registry; return its settings for clients as variables."""
     from ...testing.registry import Registry  # Imported on use, for a fast start.
 
-    settings = stack.enter_context(Registry(cluster, port=port)).client_config
+    with as_messages():
+        settings = stack.enter_context(Registry(cluster, port=port)).client_config
     return {f"SCHEMA_REGISTRY_{k.upper().replace('.', '_')}": v for k, v in settings.items()}
 
 

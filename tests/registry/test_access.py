@@ -1,6 +1,7 @@
 """Beside a secured cluster, the registry has TLS, and the cluster's users and ACLs."""
 
 from base64 import b64encode
+from contextlib import closing
 from functools import partial
 
 import pytest
@@ -118,7 +119,7 @@ def test_a_registry_is_no_more_open_than_its_cluster(
     given = Settings(own.bootstrap_servers, properties, own.identity if has_certificate else None)
     for is_insecure in (False, True):
         listener = Listener("127.0.0.1:0", "--listen", is_insecure=is_insecure)
-        with listener.socket:
+        with closing(listener):
             if is_allowed or is_insecure:
                 assert listener.url(given).startswith("https" if has_certificate else "http:")
             else:
