@@ -159,14 +159,15 @@ class Node:
 
 def _check_options(config: BrokerConfig) -> None:
     """Warn of doubtful options; raises ConfigError for addresses that the node must not use."""
-    for warning in warn_of_no_effect(BrokerConfig, config.texts_set(), config.flush):
-        log.warning("%s", warning)
     for problem in config.contradictions():
         log.warning("options contradict each other: %s", problem)
     check_listeners(config)
     check_cluster_options(config)
     check_membership(config)
     check_exposure(config)
+    # Last, and on one line: Kafka's own server.properties has five, which would hide a refusal.
+    if unused := "; ".join(warn_of_no_effect(BrokerConfig, config.texts_set(), config.flush)):
+        log.warning("%s", unused)
 
 
 def _expiration_clock(system: WallClock, *, compares: bool) -> ExpirationClock:

@@ -4,7 +4,8 @@
     controller.quorum.voters   voters or join
     broker.id                  node.id
     log.dirs                   data.dir
-    zookeeper.connect          ignored for a single broker, else an error
+    zookeeper.connect          ignored with a warning; an error if it is on another host, and
+                               there may be several brokers
 
 All other names are those of our options. Kafka's properties that this program does not have are
 ignored with a warning. If data, security or the cluster's members depend on one, it is an error.
@@ -32,6 +33,11 @@ QUORUM_PROPERTIES: Final = (
     "voters",
     "join",
 )
+RUNS_ALONE: Final = "'zookeeper.connect': ZooKeeper is not used, and this node runs alone"
+HOW_TO_CLUSTER: Final = (
+    ". Copies of this file become separate clusters; for one cluster, run `minikafka serve "
+    "--node-id 1 --nodes 3` instead, and the same with the ids 2 and 3"
+)
 
 
 class KafkaOptions(NamedTuple):
@@ -41,14 +47,18 @@ class KafkaOptions(NamedTuple):
     ignored: list[str]
 
 
-def to_options(properties: Mapping[str, str]) -> KafkaOptions:
-    """Convert Kafka's properties to options of a node; raises ConfigError."""
+def to_options(properties: Mapping[str, str], *, has_quorum: bool = False) -> KafkaOptions:
+    """Convert Kafka's properties to options of a node; raises ConfigError.
+
+    `has_quorum` says that another source, such as the command line, sets `voters` or `join`.
+    """
     left = {name: value.strip() for name, value in properties.items()}
     ignored: list[str] = []
     if needs_zookeeper(left):
         _require_single_broker(left)
         refuse_ignored_security(left)
-        ignored.append("'zookeeper.connect': ZooKeeper is not used, and this node runs alone")
+    if left.get("zookeeper.connect") and not (has_quorum or any(map(left.get, QUORUM_PROPERTIES))):
+        ignored.append(RUNS_ALONE if needs_zookeeper(left) else RUNS_ALONE + HOW_TO_CLUSTER)
     options = dict(_convert(left))
     known, unknown = _known_names(), _unknown_names(left)
     options |= {name: value for name, value in left.items() if name not in unknown}

@@ -48,7 +48,9 @@ def build_config(
     """
     merged: dict[str, str | None] = {}
     if file is not None and file.endswith(".properties"):
-        merged |= _checked(f"{file}: ", read_kafka_file(file, warn))
+        others = {**read_environment(environment), **command_line}
+        has_quorum = bool(others.get("voters") or others.get("join"))
+        merged |= _checked(f"{file}: ", read_kafka_file(file, warn, has_quorum=has_quorum))
     elif file is not None:
         merged |= _checked(f"{file}: ", _resolved(f"{file}: ", read_file(file)))
     of_environment = _resolved("environment: ", read_environment(environment))
@@ -118,14 +120,16 @@ def read_file(path: str) -> dict[str, str]:
         raise click.UsageError(f"{path} is not TOML: {error}") from error
 
 
-def read_kafka_file(path: str, warn: Callable[[str], None]) -> dict[str, str]:
+def read_kafka_file(
+    path: str, warn: Callable[[str], None], *, has_quorum: bool = False
+) -> dict[str, str]:
     """Return the options in a file of Kafka's properties; raises click.UsageError."""
     from ...transport.properties import read_properties  # Not at the top, as above.
     from .kafka_properties import to_options
 
     properties = _resolved(f"{path}: ", read_properties(_read_text(path)))
     try:
-        options, ignored = to_options(properties)
+        options, ignored = to_options(properties, has_quorum=has_quorum)
     except ConfigError as error:
         raise click.UsageError(f"{path}: {error}") from None
     for message in ignored:

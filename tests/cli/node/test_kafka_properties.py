@@ -65,7 +65,7 @@ def test_a_backslash_continues_an_entry_but_not_a_comment(end: str) -> None:
             {"node.id": "4", "voters": "4@localhost:9093"},
         ),
         ({"listener.name.a.ssl.client.auth": "none"}, {"listener.name.a.ssl.client.auth": "none"}),
-        ({"zookeeper.connect": "localhost:2181"}, {}),
+        ({"zookeeper.connect": "localhost:2181", "voters": VOTERS}, {"voters": VOTERS}),
     ],
 )
 def test_properties_with_other_names_are_converted(properties, expected) -> None:
@@ -104,6 +104,20 @@ def test_a_property_without_support_is_ignored_with_a_warning(tmp_path: Path) ->
 def test_a_property_that_matters_is_refused(properties, sentence) -> None:
     with pytest.raises(ConfigError, match=sentence):
         to_options(properties)
+
+
+@pytest.mark.parametrize(
+    ("command_line", "environment", "is_alone"),
+    [({}, {}, True), ({"voters": VOTERS}, {}, False), ({}, {"MINIKAFKA_JOIN": "a:1"}, False)],
+)
+def test_a_node_with_a_local_zookeeper_says_if_it_is_alone(
+    tmp_path: Path, command_line, environment, is_alone
+) -> None:
+    file = tmp_path / "server.properties"
+    file.write_text("broker.id=2\nzookeeper.connect=localhost:2181\n")
+    warnings: list[str] = []
+    assert build_config(command_line, environment, str(file), warnings.append).node_id == 2
+    assert ["alone" in each and "--nodes 3" in each for each in warnings] == [True] * is_alone
 
 
 def test_an_error_names_the_file(tmp_path: Path) -> None:
