@@ -12,13 +12,14 @@ import signal
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Self, TypeAlias
+from typing import TYPE_CHECKING, Self, TypeAlias
 
 from ..hosting.system.signals import SIGCONT, SIGKILL
 from .broker import SECURE, Broker, BrokerFailed, OnLine
 from .clock_file import read_ahead_s, write_ahead_s
 from .directories import new_directory, remove_directory
 from .faults import Fault, Faults
+from .layout import membership, node_directory, voter_count
 from .own_options import OwnOptions
 from .ports import HOST, ReservedPorts, check_localhost, why_unavailable
 from .state import ControlledKafka
@@ -33,7 +34,6 @@ Link: TypeAlias = tuple[int, int]
 Address: TypeAlias = tuple[str, int]
 Route: TypeAlias = Callable[[int, int, Address], Address]
 """Returns where a node reaches another one: (its id, the other's id, the other's address)."""
-MAX_VOTERS: Final = 5
 
 
 class Cluster(ControlledKafka):
@@ -293,7 +293,7 @@ class Cluster(ControlledKafka):
         broker = Broker(
             *self._membership(node_id),
             *self._options,
-            data_dir=self._data_dir and self._data_dir / f"node-{node_id}",
+            data_dir=self._data_dir and node_directory(self._data_dir, node_id),
             node_id=node_id,
             port=port,
             controller_port=controller_port,
@@ -314,13 +314,9 @@ class Cluster(ControlledKafka):
             others = [each for each in self._ports if each != node_id]
             yield "--route"
             yield ",".join(f"{each}={self._address(node_id, each, 0)}" for each in others)
-        voters = [(each, self._address(node_id, each, 1)) for each in self._voters]
-        if node_id in self._voters:
-            yield "--voters"
-            yield ",".join(f"{each}@{address}" for each, address in voters)
-        elif voters:
-            yield "--join"
-            yield ",".join(address for _, address in voters)
+        voters = {each: self._address(node_id, each, 1) for each in self._voters}
+        for name, value in membership(node_id, voters).items():
+            yield from (f"--{name}", value)
 
     def _address(self, source: int, destination: int, port: int) -> str:
         """HOST:PORT at which `source` reaches port 0 or 1 of `destination`."""
@@ -328,10 +324,3 @@ class Cluster(ControlledKafka):
         if self._route is not None and source != destination:
             address = self._route(source, destination, address)
         return f"{address[0]}:{address[1]}"
-
-
-def voter_count(nodes: int) -> int:
-    """Return how many nodes of a cluster vote; 0 for a single node, which needs no election."""
-    if nodes == 1:
-        return 0
-    return MAX_VOTERS if nodes >= MAX_VOTERS else min(nodes, 3)

@@ -486,6 +486,11 @@ class Controller:
             )
         return peers.blocked_by(self.leader_id)
 
+    @property
+    def peer_errors(self) -> Mapping[str, ControllerUnavailable]:
+        """The last error of each voter that does not respond."""
+        return {} if self._peers is None else self._peers.errors
+
     def fail_if_foreign(self) -> None:
         """Fail if the configured nodes belong to another cluster; called while the node starts."""
         foreign = None if self._peers is None else self._peers.foreign_cluster

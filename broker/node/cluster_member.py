@@ -316,10 +316,10 @@ class ClusterMember:
         """Return the epoch of this broker's registration; -1 before it is registered."""
         return -1 if self._session is None else self._session.epoch
 
-    def begin_start(self) -> None:
-        """Watch the disk, and log regularly what the start is waiting for."""
+    def begin_start(self, on_wait: Callable[[Mapping[str, Exception]], None]) -> None:
+        """Watch the disk, and log regularly what the start is waiting for; see `Hooks.on_wait`."""
         self._watch_disk()  # This node may become the controller before it has registered.
-        self._delay_log = start_task(self._log_delays(), "watching the start")
+        self._delay_log = start_task(self._log_delays(on_wait), "watching the start")
 
     async def finish_start(self) -> None:
         """Wait until this broker can lead, and until a voter with a new disk has its vote."""
@@ -346,7 +346,7 @@ class ClusterMember:
         is_vacant = self._config.node_id not in image.voters
         return is_vacant or image.format >= FORMAT_WITH_VOTER_CHANGES
 
-    async def _log_delays(self) -> None:
+    async def _log_delays(self, on_wait: Callable[[Mapping[str, Exception]], None]) -> None:
         began_s = logged_s = self._loop.time()
         while True:
             await asyncio.sleep(DELAY_CHECK_INTERVAL_S)
@@ -361,6 +361,8 @@ class ClusterMember:
                     waited_s,
                     self._blocked_by(),
                 )
+                if self._controller.blocked_by:
+                    on_wait(self._controller.peer_errors)
 
     def _blocked_by(self) -> str:
         """Return a phrase that says what the start is waiting for."""

@@ -1,7 +1,7 @@
-"""What the test kit changes in a node, besides its files and its clock."""
+"""What the test kit or a command changes in a node, besides its files and its clock."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from ..controller.command import CommandResult
@@ -18,6 +18,8 @@ class Hooks(NamedTuple):
     """Returns the event loop that runs the timers of groups."""
     first_retention_check_ms: int = FIRST_CHECK_MS
     """Maximum time from the start to the first check of retention."""
+    on_wait: Callable[[Mapping[str, Exception]], None] = lambda errors: None
+    """Called every few seconds while the start waits for a quorum, with `Peers.errors`."""
     prepare: Callable[[Sequence[MetadataRecord]], Awaitable[None]] | None = None
     """Awaited with committed metadata records, in place of `ReplicaHost.prepare`."""
     amend: Callable[[CommandResult], CommandResult] | None = None

@@ -478,7 +478,7 @@ class Parts:
             question, self.server.dispatcher, context
         )
         await self.control.serve(self.control_context())
-        self.member.begin_start()
+        self.member.begin_start(self._node.hooks.on_wait)
         if not self.controller.end_offset and set(self.store.names_on_disk()) - {METADATA_LOG}:
             # A replaced controller may not have resigned yet. This node has forgotten the epoch,
             # and by that controller's metadata it would take its newest partitions for strays.

@@ -231,7 +231,7 @@ class Peers:
         for link, address in zip(self._join_links, self._config.join, strict=True):
             name = format_address(*address)
             try:
-                response = await self._note_error(name, self._get_voters(link, timeout_ms))
+                response = await self._note_error(name, self._get_voters(link, name, timeout_ms))
             except ControllerUnavailable:
                 continue
             finally:
@@ -292,12 +292,14 @@ class Peers:
         self.errors.pop(name, None)
         return result
 
-    async def _get_voters(self, link: Link, timeout_ms: int) -> Voters:
+    async def _get_voters(self, link: Link, address: str, timeout_ms: int) -> Voters:
         response = await link.get_voters(timeout_ms)
         if not response.voters:
             raise WrongPeer(
                 f"{link} belongs to a standalone node, which does not accept other nodes: "
-                f"restart node {response.node_id} with --voters (it can be the only voter)"
+                f"restart node {response.node_id} with --voters (it can be the only voter), as in "
+                f"`minikafka serve --node-id {response.node_id} --voters "
+                f"{response.node_id}@{address}`, and keep its other options"
             )
         return response
 

@@ -10,6 +10,9 @@ add_voters        gives a cluster with one voter more
 mark_restored     prepares a restored data directory for its start
 recover_quorum    continues a cluster that has lost most of its voters
 stopped_node      opens a data directory for these commands
+local_cluster     the ports and the directory of a cluster on this machine
+local_node        one node of that cluster, for serve --nodes
+serve_advice      the commands that serve suggests
 node_options      merges the options of a node from all sources
 kafka_properties  reads those of Apache Kafka
 secure            the files and options of --secure

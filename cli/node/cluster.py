@@ -24,28 +24,30 @@ from typing import Final, TypeAlias
 
 import click
 
-from ...broker.config.addresses import CONTROL_PORT_DISTANCE, LAST_PORT
-from ...broker.log import ownership
-from ...broker.log.checkpoints import META_PROPERTIES, CorruptCheckpoint, decode_meta_properties
-from ...broker.log.files import Files, StorageError
-from ...broker.raft.messages import UnknownRecord
-from ...broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
-from ...broker.raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
 from ...hosting.system.signals import STOP_SIGNALS, on_signal
 from ...hosting.system.sockets import raise_descriptor_limit
 from ...hosting.system.terminal import has_keyboard, shell_join, take_enter
-from ...protocol.primitives import ProtocolError
 from ...testing import cluster_server
 from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
-from ...testing.cluster import Cluster, Ports, voter_count
+from ...testing.cluster import Cluster
+from ...testing.layout import voter_count
 from ...testing.notices import as_messages
-from ...testing.ports import why_unavailable
 from ...ui.process import UiProcess
 from ..failure import DONE, FAILED, Failure
 from ..terminal.table import counted
+from .local_cluster import (
+    CLUSTER_DIR,
+    FIRST_PORT,
+    MAX_NODES,
+    check_are_free,
+    choose_directory,
+    create_directory,
+    last_node,
+    ports_from,
+)
 from .node_options import build_config, read_pairs
 from .registry_option import listen_for_registry, registry_option, reported
-from .secure_option import refuse_to_open, secure_option
+from .secure_option import secure_option
 from .ui_option import client_properties_for_ui, listen_for_ui, ui_option
 
 COLOURS: Final = ("green", "yellow", "blue", "magenta", "cyan", "red")
@@ -54,11 +56,6 @@ POLL_S: Final = 0.1
 INFO_LINE: Final = re.compile(r'\S+ \S+ INFO |\{"time": "[^"]*", "level": "info"')
 """The start of a log line of level INFO, as text or JSON."""
 CONNECT_TIMEOUT_S: Final = 1.0
-FIRST_TEMPORARY_PORT: Final = 32_768
-"""Linux uses ports from here on for outgoing connections; macOS starts higher."""
-NODES_DIR: Final = Path("minikafka-data")
-"""The default directory of `minikafka serve`, and of clusters created by version 0.1.0."""
-CLUSTER_DIR: Final = NODES_DIR / "cluster"
 OnReady: TypeAlias = Callable[[], None]
 
 
@@ -66,7 +63,7 @@ OnReady: TypeAlias = Callable[[], None]
 @click.option(
     "--nodes",
     "count",
-    type=click.IntRange(1, 100),
+    type=click.IntRange(1, MAX_NODES),
     default=3,
     show_default=True,
     metavar="N",
@@ -75,7 +72,7 @@ OnReady: TypeAlias = Callable[[], None]
 @click.option(
     "--port",
     type=click.IntRange(0, 65535),
-    default=9092,
+    default=FIRST_PORT,
     metavar="PORT",
     show_default=True,
     help="Client port of the first node; each further node uses the next port. 0 picks free ports.",
@@ -108,7 +105,8 @@ def cluster(
     """Run a cluster of several nodes on this machine.
 
     If a node exits, the command reports it and the other nodes keep running. Enter restarts the
-    node. Ctrl-C stops all nodes cleanly.
+    node. Ctrl-C stops all nodes cleanly. To run each node in a terminal of its own, see --nodes of
+    `minikafka serve`.
 
     \b
     Examples:
@@ -118,23 +116,14 @@ def cluster(
     raise_descriptor_limit()  # This process uses three descriptors for each node.
     # This reports a wrong option once, not for each node.
     secure |= build_config(read_pairs(pairs), {}, None).secure
-    if data_dir == CLUSTER_DIR:
-        data_dir = default_directory(count)
-    check_node_count(data_dir, count)
-    if not secure:
-        refuse_to_open(data_dir if count > 1 else data_dir / "node-1")
+    data_dir = choose_directory(data_dir, count, is_secure=secure)
     voters = voter_count(count)
     if voters:
         count = max(count, last_node(data_dir))
     ports = ports_from(port, count) if port else ()
+    check_are_free(each for pair in ports for each in pair)
     options = [part for pair in pairs for part in ("-c", pair)]
-    try:
-        ownership.make_directories(data_dir)
-    except OSError as error:
-        raise Failure(
-            f"cannot create the directory {data_dir}: {error.strerror}; choose another "
-            "directory with --data-dir"
-        ) from error
+    create_directory(data_dir)
     log = NodeLog()
     with as_messages():
         nodes = Cluster(
@@ -194,92 +183,6 @@ def _prepare_registry(stack: ExitStack, nodes: Cluster, address: str) -> Callabl
         return f"Schema Registry: {process.start(own._replace(client_properties=chosen))}"
 
     return start
-
-
-def default_directory(count: int) -> Path:
-    """Return CLUSTER_DIR, or NODES_DIR if version 0.1.0 created a cluster there."""
-    if count == 1:
-        return NODES_DIR  # A cluster of one node is the node that `minikafka serve` starts.
-    is_old_cluster = (NODES_DIR / "node-1" / QUORUM_STATE).exists()
-    return NODES_DIR if is_old_cluster and not CLUSTER_DIR.exists() else CLUSTER_DIR
-
-
-def check_node_count(data_dir: Path, count: int) -> None:
-    """Raise UsageError if the cluster in this directory was created with other voters.
-
-    There may be more nodes than voters: those that the web UI has added have no vote.
-    """
-    path = data_dir / "node-1" / METADATA_DIRECTORY / f"{0:020d}.log"
-    try:
-        with path.open("rb") as file:
-            existing = len(initial_voters(file.read(READ_BYTES)))
-    except (FileNotFoundError, NotADirectoryError):
-        return
-    except (OSError, ProtocolError, UnknownRecord) as error:
-        raise Failure(f"cannot read {path}: {error}") from error
-    if existing == 1 and (data_dir / "node-1" / QUORUM_MANIFEST).exists():
-        return  # `add-voters` has changed the number; the nodes check it.
-    if existing and existing != (voter_count(count) or 1):
-        raise click.UsageError(
-            f"{data_dir} has the data of a cluster with {counted(existing, 'voter')}, and this "
-            f"command cannot change that: use --nodes {existing}, or another --data-dir"
-        )
-
-
-def last_node(data_dir: Path) -> int:
-    """Return the highest id of the nodes whose data is in this directory; 0 if there is none.
-
-    The web UI may have added nodes. `minikafka serve` uses the same directory as clusters created
-    by version 0.1.0, so nodes of other clusters do not count, nor do those that are running.
-    """
-    clusters: dict[int, str] = {}
-    for path in data_dir.glob(f"node-*/{META_PROPERTIES}"):
-        try:
-            found = decode_meta_properties(path.read_bytes())
-        except (OSError, CorruptCheckpoint) as error:
-            raise Failure(f"cannot read {path}: {error}") from error
-        if not _is_running(path.parent):
-            clusters[found.node_id] = found.cluster_id
-    return max((each for each in clusters if clusters[each] == clusters.get(1)), default=0)
-
-
-def _is_running(node_dir: Path) -> bool:
-    """Return whether a node uses this data directory."""
-    from ...broker.node.data_dir import LOCK_FILE  # Imported on use, for a fast start.
-
-    try:
-        Files().lock(str(node_dir / LOCK_FILE)).close()
-    except StorageError:
-        return True
-    return False
-
-
-def ports_from(port: int, count: int) -> list[Ports]:
-    """Return the ports of `count` nodes, the first at `port`; Failure if one of them is in use.
-
-    Controller ports are 10000 higher, or lower where that would be a temporary port.
-    """
-    if port + count - 1 > LAST_PORT:
-        raise Failure(f"--port {port} leaves no ports for {count} nodes; choose a lower one")
-    distance = controller_distance(port, count)
-    ports = [(each, each + distance) for each in range(port, port + count)]
-    for each in (each for pair in ports for each in pair):
-        _check_is_free(each)
-    return ports
-
-
-def controller_distance(port: int, count: int) -> int:
-    """Return how far the controller ports are above the client ports."""
-    distance = CONTROL_PORT_DISTANCE
-    while port + distance + count > FIRST_TEMPORARY_PORT or distance == 0:
-        distance -= CONTROL_PORT_DISTANCE
-    return distance
-
-
-def _check_is_free(port: int) -> None:
-    """Raise Failure if no node can listen on this port."""
-    if reason := why_unavailable(port):
-        raise Failure(f"{reason} with --port")
 
 
 class NodeLog:

@@ -9,8 +9,9 @@ import gc
 import logging
 import os
 import sys
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import click
@@ -34,6 +35,19 @@ MAX_LINES_PER_S = 20
 
 @click.command()
 @click.option("--node-id", metavar="N", help="ID of this node, unique in the cluster; default: 1.")
+@click.option(
+    "--nodes",
+    type=int,
+    metavar="N",
+    help="Run one node of the cluster of `minikafka cluster --nodes N`, with the same ports, "
+    "voters and directories.",
+)
+@click.option(
+    "--port",
+    type=click.IntRange(1, 65535),
+    metavar="PORT",
+    help="With --nodes: client port of node 1, the same for all nodes; default: 9092.",
+)
 @click.option(
     "--listen",
     metavar="HOST:PORT",
@@ -83,7 +97,12 @@ MAX_LINES_PER_S = 20
 @ui_option
 @registry_option
 @click.option("--route", "routes", metavar="ID=HOST:PORT", multiple=True, hidden=True)
-@click.option("--data-dir", metavar="DIR", help="Data directory; default: minikafka-data/node-N.")
+@click.option(
+    "--data-dir",
+    metavar="DIR",
+    help="Data directory; default: minikafka-data/node-N. With --nodes: the directory that "
+    "contains those of all nodes; default: minikafka-data/cluster.",
+)
 @click.option(
     "--flush",
     type=click.Choice(["fsync", "os"]),
@@ -119,6 +138,8 @@ MAX_LINES_PER_S = 20
 @click.pass_obj
 def serve(
     run_node: "RunNode | None",
+    nodes: int | None,
+    port: int | None,
     file: str | None,
     pairs: tuple[str, ...],
     routes: tuple[str, ...],
@@ -129,14 +150,16 @@ def serve(
 ) -> int:
     """Run a broker.
 
-    Every option except --ui and --registry can also be set by an environment variable, such as
-    MINIKAFKA_DATA_DIR, or in the file of --config. The command line takes precedence over the
-    environment, and the environment over the file. `minikafka config list` shows all options.
+    Every option except --nodes, --port, --ui and --registry can also be set by an environment
+    variable, such as MINIKAFKA_DATA_DIR, or in the file of --config. The command line takes
+    precedence over the environment, and the environment over the file. `minikafka config list`
+    shows all options.
 
     \b
     Examples:
       minikafka serve
       minikafka serve --secure
+      minikafka serve --node-id 2 --nodes 3
       minikafka serve --listen 127.0.0.1:0 --data-dir /var/lib/minikafka -c num.partitions=3
       minikafka serve --node-id 4 --listen 127.0.0.1:9095 --join 127.0.0.1:19092
     """
@@ -148,15 +171,22 @@ def serve(
         command_line["secure"] = "true"
     if routes:
         command_line["route"] = ",".join(routes)
+    if nodes is not None:
+        from .local_node import prepare_node  # Imported on use, for a fast start.
+
+        own = build_config(command_line, os.environ, file, lambda _: None)
+        command_line |= prepare_node(own, nodes, port, named["data_dir"])
+    elif port is not None:
+        raise click.UsageError("--port needs --nodes; for one node, use --listen 127.0.0.1:PORT")
     warnings: list[str] = []
     config = build_config(command_line, os.environ, file, warnings.append)
     set_up_logging(config.log_format, config.log_level)
     for warning in warnings:
         logging.getLogger("minikafka.node").warning("%s", warning)
     with _without_collections():  # Not at the top: a wrong option is reported sooner.
-        from ...broker.node import data_dir, node, node_process
+        from ...broker.node import data_dir, node
 
-    run_node = run_node or node_process.run
+    run_node = run_node or _run_with_advice
     try:
         secured = None
         if config.secure:
@@ -176,6 +206,39 @@ def serve(
         raise click.UsageError(str(error)) from error
     except node.NodeError as error:
         raise Failure(str(error)) from error
+
+
+def _run_with_advice(config: BrokerConfig, on_ready: "OnReady | None") -> int:
+    """Run a node, and suggest commands if it waits, runs alone or is refused.
+
+    The advice is imported on use, for a fast start.
+    """
+    from ...broker.log.checkpoints import META_PROPERTIES
+    from ...broker.node import data_dir, hooks, node, node_process
+
+    is_new = not os.path.exists(os.path.join(data_dir.data_dir_of(config), META_PROPERTIES))
+
+    def on_wait(errors: Mapping[str, Exception]) -> None:
+        from .serve_advice import log_wait
+
+        log_wait(config, errors)
+
+    def on_start(started: node.Node) -> Iterable[str]:
+        if is_new and config.node_id > 1 and not config.is_clustered:
+            from .serve_advice import log_alone
+
+            log_alone(config)
+        return () if on_ready is None else on_ready(started)
+
+    try:
+        return node_process.run(
+            config, on_start, partial(node.Node, hooks=hooks.Hooks(on_wait=on_wait))
+        )
+    except (ConfigError, node.NodeError) as error:
+        from .serve_advice import with_remedy
+
+        failure = click.UsageError if isinstance(error, ConfigError) else Failure
+        raise failure(with_remedy(error, config)) from error
 
 
 @contextmanager

@@ -26,8 +26,8 @@ from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.broker.raft.quorum_state import QUORUM_STATE
 from minikafka.broker.raft.records import ClusterCreated, encode
 from minikafka.cli.failure import Failure
-from minikafka.cli.node.cluster import (
-    NodeLog,
+from minikafka.cli.node.cluster import NodeLog
+from minikafka.cli.node.local_cluster import (
     check_node_count,
     controller_distance,
     default_directory,
@@ -379,8 +379,7 @@ def test_controller_ports_are_below_the_temporary_ports(port: int, controller_po
     assert port + controller_distance(port, 3) == controller_port
 
 
-def test_ports_count_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("minikafka.cli.node.cluster._check_is_free", lambda port: None)
+def test_ports_count_up() -> None:
     assert ports_from(9092, 2) == [(9092, 19_092), (9093, 19_093)]
     with pytest.raises(Failure, match=r"--port 65534.*3 nodes"):
         ports_from(65_534, 3)

@@ -61,7 +61,10 @@ def test_version_is_that_of_the_package(minikafka: Command) -> None:
         (("serv",), "No such command 'serv'. Did you mean 'serve'?"),
         (("topics",), "No such command 'topics'. Did you mean 'topic'?"),
         (("xyz",), "No such command 'xyz' (see minikafka --help)"),
-        (("serve", "--port", "1"), "No such option '--port'. Use --listen 127.0.0.1:PORT"),
+        (
+            ("serve", "--port", "1"),
+            "--port needs --nodes; for one node, use --listen 127.0.0.1:PORT",
+        ),
         (("serve", "--prot", "1"), "No such option '--prot' (see minikafka serve --help)"),
         (("help",), "No such command 'help'. Did you mean '--help'?"),
         (("start",), "No such command 'start'. Did you mean 'serve'?"),

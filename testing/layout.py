@@ -1,0 +1,30 @@
+"""Which nodes of a cluster on one machine vote, and where each keeps its data.
+
+The test kit, `minikafka cluster` and `minikafka serve --nodes` share these rules, so each of them
+opens the data of the others.
+"""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+MAX_VOTERS: Final = 5
+
+
+def voter_count(nodes: int) -> int:
+    """Return how many nodes of a cluster vote; 0 for a single node, which needs no election."""
+    if nodes == 1:
+        return 0
+    return MAX_VOTERS if nodes >= MAX_VOTERS else min(nodes, 3)
+
+
+def membership(node_id: int, voters: Mapping[int, str]) -> dict[str, str]:
+    """Return a node's option `voters` or `join`, given the HOST:PORT of each voter by its id."""
+    if node_id in voters:
+        return {"voters": ",".join(f"{each}@{address}" for each, address in voters.items())}
+    return {"join": ",".join(voters.values())} if voters else {}
+
+
+def node_directory(cluster_dir: Path, node_id: int) -> Path:
+    """Return the data directory of a node."""
+    return cluster_dir / f"node-{node_id}"
