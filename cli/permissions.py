@@ -76,6 +76,10 @@ def _configure_group(given: Any) -> Iterable[Grant]:
     yield allow("alter-configs" if is_changing else "describe-configs", group=given.name)
 
 
+def _configure_broker(given: Any) -> Iterable[Grant]:
+    yield _on_cluster("alter-configs" if given.pairs or given.deleted else "describe-configs")
+
+
 def _bench(operations: str) -> Needs:
     """The command creates, fills and deletes its default topic."""
     return lambda given: [
@@ -93,6 +97,7 @@ NEEDS: Final[dict[str, Needs]] = {
     "topic describe": lambda given: [allow("describe describe-configs", topic=given.names)],
     "topic alter": _alter_topic,
     "topic delete": lambda given: [allow("delete", topic=given.names)],
+    "topic delete-records": lambda given: [allow("delete", topic=given.name)],
     "topic elect": lambda given: [_on_cluster("alter"), allow("describe", topic=given.names)],
     "topic reassign": _reassign,
     "group describe": lambda given: [allow("describe", group=given.names)],
@@ -104,6 +109,7 @@ NEEDS: Final[dict[str, Needs]] = {
     ],
     "transaction find-hanging": lambda given: [allow("read", topic=given.topics)],
     "transaction abort": lambda given: [_on_cluster("alter"), allow("read", topic=given.topic)],
+    "config broker": _configure_broker,
     "cluster-info": _of_cluster("describe"),
     "events": _of_cluster("describe"),
     "user list": _of_cluster("describe"),

@@ -1,4 +1,4 @@
-"""`-c` and `--delete-config`: the changes of the options of a topic or a group."""
+"""`-c` and `--delete-config`: the changes of the options of a topic, a group or a broker."""
 
 from collections.abc import Callable, Sequence
 from difflib import get_close_matches
@@ -15,7 +15,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 def change_options(noun: str) -> Callable[[F], F]:
-    """Add the arguments `pairs` and `deleted` to a command for a topic or a group."""
+    """Add the arguments `pairs` and `deleted` to a command for a topic, a group or a broker."""
     pairs = click.option(
         "-c", "pairs", metavar="KEY=VALUE", multiple=True, help=f"Set an option of the {noun}."
     )

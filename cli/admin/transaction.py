@@ -24,7 +24,7 @@ from ..failure import Failure
 from ..permissions import allow
 from ..terminal import completion
 from ..terminal.table import counted, show
-from .group import ChosenTopic, choose_partitions
+from .chosen_partitions import ChosenTopic, choose_partitions
 
 OPEN_STATES: Final = ("Ongoing", "PrepareCommit", "PrepareAbort")
 STATES: Final = ("Empty", *OPEN_STATES, "CompleteCommit", "CompleteAbort")

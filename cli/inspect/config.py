@@ -2,8 +2,8 @@
 
 The texts come from their declarations in broker/ and from the table DIFFERENCES at the end of this
 file, which docs/not-implemented.md has as well. An option that is not in that table has the same
-name, unit, meaning and default as in Kafka. The command connects to no broker: `minikafka topic
-describe` and `minikafka group config` show the options in force.
+name, unit, meaning and default as in Kafka. `list` and `explain` connect to no broker. `minikafka
+config broker`, `minikafka topic describe` and `minikafka group config` show the options in force.
 """
 
 from typing import Any, Final, NamedTuple
@@ -14,6 +14,7 @@ from ...broker.config.broker import GROUP_LIMITS, BrokerConfig, CoarseTimes
 from ...broker.config.group import GroupConfig
 from ...broker.config.options import OptionRule, option_rules, option_text, unknown_option
 from ...broker.config.topic import TopicConfig
+from ..admin.broker_config import broker
 from ..command import output_option
 from ..node.node_options import ENVIRONMENT_PREFIX
 from ..terminal.table import show
@@ -35,12 +36,15 @@ class Option(NamedTuple):
 
 @click.group()
 def config() -> None:
-    """Explain the options of nodes, topics and groups.
+    """Explain options, and change those of running brokers.
 
     \b
     Example:
       minikafka config explain log.segment.bytes
     """
+
+
+config.add_command(broker)
 
 
 @config.command("list")
@@ -164,7 +168,9 @@ def _set_by(option: Option) -> str:
     if option.scope == GROUP:
         return f"minikafka group config NAME -c {option.name}=VALUE"
     variable = ENVIRONMENT_PREFIX + option.name.upper().replace(".", "_")
-    running = "; on a running node also by AlterConfigs" if option.rule.is_dynamic else ""
+    running = (
+        "; on a running node also by minikafka config broker" if option.rule.is_dynamic else ""
+    )
     return f"minikafka serve -c {option.name}=VALUE, {variable}, a file{running}"
 
 

@@ -12,7 +12,7 @@ from ...protocol.topic_partition import TopicPartition
 from ..group.offsets import OffsetAndMetadata
 from ..network.requests import EARLIEST, LATEST, NO_OFFSET
 from .positions import Admin, Position, Positions, write_offsets
-from .start_position import AtTime, StartPosition, start_offset
+from .start_position import AtOffset, AtTime, StartPosition, start_offset
 
 
 class PartitionReset(NamedTuple):
@@ -24,8 +24,30 @@ class PartitionReset(NamedTuple):
     end: int
 
 
+class Shift(NamedTuple):
+    """A move by this many offsets from the group's position; a negative one goes back (KIP-122)."""
+
+    distance: int
+
+
+class NothingToShift(ValueError):
+    """The group has no position in a partition."""
+
+
+def target(start: StartPosition | Shift, name: TopicPartition, before: int | None) -> StartPosition:
+    """Return where a reset moves a group that is at the offset `before`; raises NothingToShift."""
+    if not isinstance(start, Shift):
+        return start
+    if before is None:
+        raise NothingToShift(f"the group has no offset to shift in {name.topic}-{name.partition}")
+    return AtOffset(before + start.distance)
+
+
 async def plan_reset(
-    admin: Admin, names: Collection[TopicPartition], positions: Positions, start: StartPosition
+    admin: Admin,
+    names: Collection[TopicPartition],
+    positions: Positions,
+    start: StartPosition | Shift,
 ) -> dict[TopicPartition, PartitionReset]:
     """Return the reset of these partitions to `start`, in order; raises if one does not exist."""
     beginnings = await admin.list_offsets(dict.fromkeys(names, EARLIEST))
@@ -36,8 +58,9 @@ async def plan_reset(
     plan: dict[TopicPartition, PartitionReset] = {}
     for name in sorted(names):
         beginning, end = beginnings[name].offset, ends[name].offset
-        after = start_offset(start, beginning, end, at_time.get(name))
-        plan[name] = PartitionReset(positions.get(name, Position()).offset, after, beginning, end)
+        before = positions.get(name, Position()).offset
+        after = start_offset(target(start, name, before), beginning, end, at_time.get(name))
+        plan[name] = PartitionReset(before, after, beginning, end)
     return plan
 
 

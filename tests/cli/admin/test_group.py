@@ -279,6 +279,21 @@ def test_partitions_are_chosen_by_topic_by_number_or_by_committed_offset(
     assert "partition 7" in missing.err
 
 
+def test_a_shift_starts_at_the_committed_offsets(
+    on_broker: Command, shared_broker: Broker, topic: str
+) -> None:
+    produce(shared_broker, topic, 10)
+    reset = ("group", "reset-offsets", "shifted", "--topic", f"{topic}:0")
+    on_broker(*reset, "--to", "-4")
+    for distance, offset in ((-2, 4), (0, 4), (3, 7), (99, 10), (-99, 0)):
+        outcome = on_broker(*reset, "--shift-by", str(distance))
+        assert (outcome.status, bool(outcome.err)) == (0, abs(distance) == 99)
+        assert offsets_of(on_broker, "shifted") == {0: offset}
+    for options, status in ((["--dry-run"], 0), (["--topic", f"{topic}:1"], 1), (["--to", "3"], 2)):
+        assert on_broker(*reset, "--shift-by", "1", *options).status == status
+        assert offsets_of(on_broker, "shifted") == {0: 0}
+
+
 def test_an_offset_outside_the_log_is_replaced_with_a_message(
     on_broker: Command, shared_broker: Broker, topic: str
 ) -> None:

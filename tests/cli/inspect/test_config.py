@@ -41,7 +41,7 @@ def test_an_option_is_explained_line_by_line(minikafka: Command) -> None:
         "values": "14 to 2147483647",
         "default": "1073741824",
         "set by": "minikafka serve -c log.segment.bytes=VALUE, MINIKAFKA_LOG_SEGMENT_BYTES, a file"
-        "; on a running node also by AlterConfigs",
+        "; on a running node also by minikafka config broker",
         "overridden by": "a topic's segment.bytes",
         "kafka": "at least 1 MiB, since Kafka 4.0",
         "here": "at least 14 bytes",

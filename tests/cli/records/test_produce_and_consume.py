@@ -376,3 +376,18 @@ def test_a_carriage_return_inside_a_line_is_reported(on_broker: Command, tmp_pat
     outcome = on_broker("produce", "returns", "--file", _file(tmp_path, b"a\rb\r\n"))
     assert (outcome.status, outcome.err.count("\n")) == (0, 2)
     assert on_broker("consume", "returns", "--exit-at-end", "--format", "%S").out == "3"
+
+
+def test_only_the_chosen_partitions_are_read(on_broker: Command, shared_broker: Broker) -> None:
+    shared_broker.create_topic("chosen", partitions=3)
+    for index, value in enumerate("abcdef"):
+        shared_broker.produce("chosen", value, partition=index % 3)
+    read = ("consume", "chosen", "--exit-at-end", "--partition")
+    assert on_broker(*read, "0").out == "a\nd\n"
+    assert sorted(on_broker(*read, "1", "--partition", "2", "--from", "1").out.split()) == [
+        "e",
+        "f",
+    ]
+    assert on_broker(*read, "3")[:2] == (1, "")
+    assert on_broker(*read, "0", "--group", "g")[:2] == (2, "")
+    assert on_broker("consume", "never-chosen", "--partition", "0")[:2] == (1, "")

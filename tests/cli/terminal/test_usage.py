@@ -65,7 +65,7 @@ def test_version_is_that_of_the_package(minikafka: Command) -> None:
             ("serve", "--port", "1"),
             "--port needs --nodes; for one node, use --listen 127.0.0.1:PORT",
         ),
-        (("serve", "--prot", "1"), "No such option '--prot' (see minikafka serve --help)"),
+        (("serve", "--rout", "1"), "No such option '--rout' (see minikafka serve --help)"),
         (("help",), "No such command 'help'. Did you mean '--help'?"),
         (("start",), "No such command 'start'. Did you mean 'serve'?"),
         (("list", "topics"), "No such command 'list'. Did you mean 'topic list'?"),
@@ -107,7 +107,7 @@ def test_version_is_that_of_the_package(minikafka: Command) -> None:
         (("consume", "t", "--from", "@1969-12-31"), "'@1969-12-31' is before 1970"),
         (("consume", "t", "--group", ""), "the name of a group cannot be empty"),
         (("consume", "t", "--format", "%q"), "'%q' is not a format token"),
-        (("group", "reset-offsets", "g", "--topic", "t"), "Missing option '--to'"),
+        (("group", "reset-offsets", "g", "--topic", "t"), "use either --to WHERE or --shift-by N"),
         (
             ("group", "reset-offsets", "", "--to", "end", "--topic", "t"),
             "the name of a group cannot be empty",

@@ -1,0 +1,46 @@
+"""`minikafka topic delete-records` deletes what was asked for, and nothing after a mistake."""
+
+import json
+
+import pytest
+
+from minikafka.tasks.formats.names import QueueNames, owned_by
+
+
+@pytest.mark.parametrize(
+    ("options", "status", "left"),
+    [
+        ("--before end", 0, ""),
+        ("--before 0", 0, "abcde"),
+        ("--before 2", 0, "e"),
+        ("--before 1 --partition 0", 0, "bcde"),
+        ("--before end --partition 1", 0, "ace"),
+        ("--before 3", 1, "abcde"),
+        ("--before end --partition 0 --partition 2", 1, "abcde"),
+        ("--before -1", 2, "abcde"),
+        ("--before 1k", 2, "abcde"),
+        ("", 2, "abcde"),
+    ],
+)
+def test_the_records_before_the_offset_are_deleted(on_broker, shared_broker, options, status, left):
+    name = "emptied" + options.replace(" ", "")
+    shared_broker.create_topic(name, partitions=2)
+    for index, value in enumerate("abcde"):
+        shared_broker.produce(name, value, partition=index % 2)
+    outcome = on_broker("topic", "delete-records", name, *options.split(), "-o", "json")
+    assert outcome.status == status
+    assert sorted(each.value.decode() for each in shared_broker.records(name)) == list(left)
+    starts = [json.loads(line)["start_offset"] for line in outcome.out.splitlines()]
+    assert sum(starts) == 5 - len(left)
+
+
+@pytest.mark.parametrize("name", owned_by(QueueNames("mails").topic))
+def test_each_topic_of_a_queue_is_refused(on_broker, name):
+    outcome = on_broker("topic", "delete-records", name, "--before", "end")
+    assert (outcome.status, "queue purge" in outcome.err) == (1, True)
+
+
+def test_an_internal_topic_is_refused(on_broker):
+    on_broker("group", "describe", "any")  # The search for its coordinator creates the topic.
+    outcome = on_broker("topic", "delete-records", "__consumer_offsets", "--before", "end")
+    assert (outcome.status, "internal" in outcome.err) == (1, True)
