@@ -122,6 +122,10 @@ class LazyGroup(click.Group):
             return super().resolve_command(ctx, args)
         import difflib  # Not at the top: the import takes a tenth of the start-up time.
 
+        from .terminal.familiar_tools import advice_for
+
+        if advice := advice_for(name, args[1:]):
+            raise click.UsageError(f"{name!r} is a script of Apache Kafka. {advice}")
         if name == "stop":
             raise click.UsageError(
                 "No such command 'stop'. To stop a broker, press Ctrl-C in its terminal"

@@ -62,6 +62,7 @@ from minikafka.cli.inspect.api import list_row
 from minikafka.cli.inspect.config import DIFFERENCES
 from minikafka.cli.node.node_options import build_config
 from minikafka.cli.node.secure import SecuredNode
+from minikafka.cli.terminal.familiar_tools import EQUIVALENTS
 from minikafka.testing.broker import Broker
 from minikafka.testing.cluster import Cluster
 from minikafka.tutorials.checks import programs
@@ -220,6 +221,15 @@ def command_table() -> str:
     return reference.table(["command", "purpose"], rows)
 
 
+def script_table() -> str:
+    """Kafka's scripts, each with our command."""
+    rows = (
+        [" ".join(f"`{word}`" for word in theirs.split()), f"`minikafka {ours}`"]
+        for theirs, ours in EQUIVALENTS.items()
+    )
+    return reference.table(["Kafka", "minikafka"], rows)
+
+
 def commands_of(parent: click.Group, prefix: str = "") -> Iterator[tuple[str, click.Command]]:
     """The commands without subcommands, by their whole names."""
     context = click.Context(parent)
@@ -276,6 +286,7 @@ def metrics() -> str:
 
 PRINTED: dict[str, Callable[[], str]] = {
     "the commands": command_table,
+    "the equivalents of Kafka's scripts": script_table,
     "the decisions": decisions,
     "the source tree": source_tree,
     "the APIs served": api_table,

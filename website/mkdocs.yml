@@ -70,6 +70,7 @@ nav:
           - Lab 2, workers: labs/workers.md
           - Lab 3, a cluster: labs/cluster.md
           - A cluster in your browser: browser.md
+      - Follow a book or course: books.md
       - Tour of the code:
           - Architecture: architecture.md
           - From the small broker to the full one: small-to-full.md
@@ -141,6 +142,7 @@ nav:
   - 한국어:
       - 처음: index.ko.md
       - 소개와 설치: overview.ko.md
+      - 책이나 강의 따라 하기: books.ko.md
       - 브라우저에서 실행하는 클러스터: browser.ko.md
       - 튜토리얼: tutorials/ko/index.md
       - 0 먼저 써 보기: tutorials/ko/00_use_it.md

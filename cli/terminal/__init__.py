@@ -5,4 +5,5 @@ progress_reporter  progress of long commands
 completion         completes the names of topics, groups and transactional ids in a shell
 usage              messages for wrong usage
 familiar_options   our equivalents of other tools' options, for these messages
+familiar_tools     our equivalents of Kafka's scripts
 """
