@@ -142,6 +142,7 @@ nav:
   - 한국어:
       - 처음: index.ko.md
       - 소개와 설치: overview.ko.md
+      - Windows와 설치 옵션: systems.ko.md
       - 책이나 강의 따라 하기: books.ko.md
       - 브라우저에서 실행하는 클러스터: browser.ko.md
       - 튜토리얼: tutorials/ko/index.md

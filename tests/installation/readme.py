@@ -1,7 +1,9 @@
 """Follow the README as a newcomer does: every command in order, in a fresh clone (`make readme`).
 
     ```sh        a server is left running in the first terminal, until the next one starts; other
-                 commands are typed into the second terminal
+                 commands are typed into the second terminal. Each node of a cluster gets its own
+                 terminal, and node 1 is stopped before the cluster's records are read
+    ```bash      left out: these commands run the tests
     ```console   typed into the second terminal: each `$ ` line, and the output that it must have
     ```python    a program, run in the second terminal; if its first line is `# NAME.py`, it is
                  saved under this name, for a worker that runs until it has handled a record
@@ -26,6 +28,7 @@ ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"```(sh|console|python)\n(.*?)```", re.DOTALL)
 COMMAND = re.compile(r"^\$ (.+)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 SERVERS = ("make run", "minikafka serve", "minikafka cluster")
+NODE = re.compile(r"minikafka serve .*--nodes")
 WORKER, HANDLED = "minikafka worker", "packed"
 FILE_NAME = re.compile(r"# (\w+\.py)\n")
 FIRST_SCREEN = re.compile(r"```sh\n([^`]*)```\n\n```text\n([^`]*)```")
@@ -57,8 +60,16 @@ class Terminal:
 
     def start(self, server: str, ready: str = "ready") -> None:
         """Return when the server says that it is ready."""
+        self.launch(server)
+        self.wait_until(ready)
+
+    def launch(self, server: str) -> None:
+        """Start a server, which may wait for others."""
         self._server = server
         self._type(f"{server} &")
+
+    def wait_until(self, ready: str) -> None:
+        """Return when the server prints this text."""
         self._read(ready)
 
     def stop(self) -> None:
@@ -89,18 +100,36 @@ class Terminal:
         raise AssertionError(f"the shell ended: {''.join(lines)}")
 
 
+def start_nodes(commands: list[str], clone: Path) -> list[Terminal]:
+    """Start each node in a new terminal, and return when all are ready."""
+    terminals = [Terminal(clone) for _ in commands]
+    for terminal, command in zip(terminals, commands, strict=True):
+        print(f"$ {command}", flush=True)
+        terminal.run(". .venv/bin/activate")
+        terminal.launch(command)
+    for terminal in terminals:
+        terminal.wait_until(" ready: ")
+    return terminals
+
+
 def follow(text: str, directory: Path) -> None:
     """Run every block of the README."""
     subprocess.run(["git", "clone", "--quiet", ROOT, directory / "minikafka"], check=True)
     first = Terminal(directory / "minikafka")
     second = Terminal(directory / "minikafka")
     is_serving = False
+    nodes: list[Terminal] = []
     screen = FIRST_SCREEN.match(text, text.index("```"))
     assert screen, "the first block has no output"
     output = first.run(f"{{ {screen[1]}}} < /dev/null")
     assert output.endswith(screen[2]), output
     first.run('make burst ARGS="--rate 500 --seconds 1"')
     for kind, block in BLOCK.findall(text, screen.end()):
+        if NODE.match(block):
+            first.stop()
+            is_serving = False
+            nodes = start_nodes(block.splitlines(), directory / "minikafka")
+            continue
         if kind == "sh":
             for command in block.splitlines():
                 print(f"$ {command}", flush=True)
@@ -112,6 +141,9 @@ def follow(text: str, directory: Path) -> None:
                 elif command.startswith(WORKER):
                     second.start(command, HANDLED)
                     second.stop()
+                elif nodes and command.startswith("minikafka consume"):
+                    nodes[0].stop()
+                    assert second.run(command) == "apples\n"
                 else:
                     second.run(command)
             continue
@@ -133,7 +165,9 @@ def follow(text: str, directory: Path) -> None:
             assert sorted(output.splitlines()) == sorted(expected.splitlines()), output
     if is_serving:
         first.stop()
-    for terminal in (first, second):
+    for terminal in nodes[1:]:
+        terminal.stop()
+    for terminal in (first, second, *nodes):
         terminal.close()
 
 

@@ -124,7 +124,7 @@ def sizes(chapter: int) -> list[int]:
 
 @pytest.mark.parametrize("page", ["README.md", "README.ko.md"])
 def test_the_first_page_gives_the_true_sizes(page: str):
-    found = re.findall(r"\b(\d{3})(?:\s+lines|줄)", (ROOT / page).read_text())
+    found = re.findall(r"(?<![\d,])(\d{3})(?:\s+lines|줄)", (ROOT / page).read_text())
     whole, _, own = sizes(8)
     assert [*map(int, found)] == [whole, own]
 
