@@ -30,6 +30,21 @@ class SimulatedLog(logging.Formatter):
         return f"{time.time() - EPOCH_MS / 1000:9.4f} {PROCESS.get()}: {super().format(record)}"
 
 
+def show_logs(level: int) -> None:
+    """Print the logs of all simulated processes."""
+    handler = logging.StreamHandler(sys.stdout)
+    handler.setFormatter(SimulatedLog())
+    handler.addFilter(lambda _: PROCESS.get() is not None)  # Not the disposal of killed tasks.
+    logging.basicConfig(level=level, handlers=[handler])
+
+
+def restart_with_fixed_hashes(module: str) -> None:
+    """Replace this process unless PYTHONHASHSEED is 0, because the order of sets depends on it."""
+    if os.environ.get("PYTHONHASHSEED") != "0":
+        command = [sys.executable, "-m", module, *sys.argv[1:]]
+        os.execve(sys.executable, command, os.environ | {"PYTHONHASHSEED": "0"})
+
+
 def run_seed(seed: int, totals: Counter[str]) -> bool:
     """Run one seed, print its result, and return whether it has passed."""
     world = QueueWorld(draw_setup(seed))
@@ -65,12 +80,7 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=1, help="first seed of the search")
     parser.add_argument("--stop", action="store_true", help="stop at the first violation")
     options = parser.parse_args()
-    handler = logging.StreamHandler(sys.stdout)
-    handler.setFormatter(SimulatedLog())
-    handler.addFilter(lambda _: PROCESS.get() is not None)  # Not the disposal of killed tasks.
-    logging.basicConfig(
-        level=logging.INFO if options.seed else logging.CRITICAL, handlers=[handler]
-    )
+    show_logs(logging.INFO if options.seed else logging.CRITICAL)
     totals, failed = Counter[str](), []
     for seed in (*options.seed, *range(options.first, options.first + options.seeds)):
         totals["seeds"] += 1
@@ -85,7 +95,5 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    if os.environ.get("PYTHONHASHSEED") != "0":  # The order of sets depends on it.
-        command = [sys.executable, "-m", "tests.queue_sim", *sys.argv[1:]]
-        os.execve(sys.executable, command, os.environ | {"PYTHONHASHSEED": "0"})
+    restart_with_fixed_hashes("tests.queue_sim")
     sys.exit(main())

@@ -20,7 +20,8 @@ Network and processes:
 loop        an event loop with simulated time and without sockets
 process     a process that can be paused and killed
 network     hosts, their listeners, and the faults between them
-link        one direction between two hosts, with delays and interruptions
+names       name servers, which may be slow or dead
+link        one direction between two hosts, with delays, losses, a speed and interruptions
 transport   a connection over two links
 stream      the client side of a connection, with the methods of asyncio's streams
 trace       a hash of all events, and the last events as text

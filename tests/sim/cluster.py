@@ -73,6 +73,16 @@ class SimulatedCluster:
         running = (each for each in self.machines if each.is_ready and not each.process.is_paused)
         return next((each for each in running if parts_of(each.node).controller.is_active), None)
 
+    @property
+    def is_in_sync(self) -> bool:
+        """Whether all nodes run, and know that all partitions have a leader and a full ISR."""
+        return all(each.is_ready for each in self.machines) and all(
+            len(partition.isr) == len(partition.replicas) and partition.leader >= 0
+            for machine in self.machines
+            for topic in parts_of(machine.node).controller.image.topics.values()
+            for partition in topic.partitions.values()
+        )
+
     def run_client(self, work: Coroutine[Any, Any, Any]) -> Any:
         """Run a coroutine in a client's process, and end the simulation."""
         asyncio.set_event_loop(self.loop)

@@ -10,6 +10,10 @@ from .trace import Trace
 
 RETRANSMIT_S = 0.5
 """Maximum time until the waiting data of a restored link is sent again."""
+MIN_RTO_S, SYN_RTO_S = 0.2, 1.0
+"""The time until Linux sends a lost segment again: after a round trip, and for a new connection."""
+SEGMENT_BYTES = 4096
+"""On a link with a limited speed, the connections take turns after so many bytes."""
 
 
 class Medium:
@@ -42,6 +46,10 @@ class Link:
         self.jitter_s = medium.jitter_s
         self.split = medium.split
         """The probability that a segment arrives in two parts."""
+        self.loss = 0.0
+        """The probability that a segment is lost, and has to be sent again."""
+        self.bytes_per_s: float | None = None
+        self._busy_until_s = 0.0
         self.is_cut = False
         self.held: dict[Callable[[float], None], None] = {}
         """`Pipe.go_on` of the pipes with data that waits for the link."""
@@ -54,19 +62,29 @@ class Link:
         """Whether the link transmits data."""
         return not self.is_cut and self._target not in self._medium.without_power
 
-    def draw_delay_s(self) -> float:
-        """Return the delay of the next segment."""
+    def draw_delay_s(self, rto_s: float | None = None) -> float:
+        """Return the delay of the next segment, including its retransmissions."""
         random = self._medium.random
-        return self.delay_s + (self.jitter_s * random.random() ** 3 if self.jitter_s else 0.0)
+        delay_s = self.delay_s + (self.jitter_s * random.random() ** 3 if self.jitter_s else 0.0)
+        rto_s = rto_s or MIN_RTO_S + 2 * self.delay_s
+        while self.loss and random.random() < self.loss:
+            delay_s, rto_s = delay_s + rto_s, 2 * rto_s
+        return delay_s
 
-    async def passage(self) -> None:
+    def next_turn_s(self) -> float:
+        """Occupy the link with one segment, and return when it is free again."""
+        start_s = max(self._busy_until_s, self._medium.loop.time())
+        self._busy_until_s = start_s + SEGMENT_BYTES / self.bytes_per_s
+        return self._busy_until_s
+
+    async def passage(self, rto_s: float | None = SYN_RTO_S) -> None:
         """Wait until a packet has passed the link, with retransmissions."""
         while True:
             while not self.is_open:
                 self._waiting.append(asyncio.get_running_loop().create_future())
                 await self._waiting[-1]
                 await asyncio.sleep(self._medium.random.random() * RETRANSMIT_S)
-            await asyncio.sleep(self.draw_delay_s())
+            await asyncio.sleep(self.draw_delay_s(rto_s))
             if self.is_open:
                 return
 

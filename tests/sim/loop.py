@@ -5,8 +5,8 @@ therefore always does the same at the same time. Callbacks run in asyncio's orde
 the order of timers with the same time is random, and so is the order of the data that they deliver.
 
 Each iteration takes TURN_S, so that a program that waits with `sleep(0)` makes progress.
-Connections belong to a `Network`. There are no threads and no host names. `process` decides whether
-the callbacks of a process may run.
+Connections belong to a `Network`, and host names to `NameServers`. There are no threads. `process`
+decides whether the callbacks of a process may run.
 """
 
 import asyncio
@@ -20,7 +20,9 @@ from unittest.mock import patch
 
 from minikafka.client.consume.idle_members import LocalMember
 from minikafka.client.lifecycle.process_end import sigterm
+from minikafka.transport import resolver
 
+from .names import NameServers
 from .network import Network
 from .process import PROCESS, Process
 from .trace import Trace
@@ -48,6 +50,7 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         self.trace = Trace()
         self.processes: list[Process] = []
         self.network = Network(self, self.trace, random)
+        self.names = NameServers(self)
         self.after_turn: Callable[[list[Process]], None] | None = None
         """Called after each iteration with the processes that ran in it."""
         self._random = random
@@ -102,7 +105,7 @@ class SimulatedLoop(asyncio.BaseEventLoop):
         raise RuntimeError(f"a simulation has no threads, but was asked to run {func}")
 
     async def getaddrinfo(self, host: Any, port: Any, **_: Any) -> NoReturn:
-        raise RuntimeError(f"a simulation has no host names: {host}")
+        raise RuntimeError(f"only a `Resolver` finds the names of a simulation: {host}")
 
     def add_signal_handler(self, sig: Any, callback: Any, *args: Any) -> NoReturn:
         raise RuntimeError("a simulation has no signals")
@@ -111,7 +114,10 @@ class SimulatedLoop(asyncio.BaseEventLoop):
 
     def run_forever(self) -> None:
         # The consumers of different simulated processes would regard themselves as one program's.
-        with patch.object(LocalMember, "_watch", lambda *_: None):
+        with (
+            patch.object(LocalMember, "_watch", lambda *_: None),
+            patch.object(resolver, "start_look_up", self.names.start_look_up),
+        ):
             super().run_forever()
 
     def _run_once(self) -> None:

@@ -34,6 +34,8 @@ class Network(Medium):
         super().__init__(loop, trace, random)
         self.refusing: set[str] = set()
         """Hosts that refuse new connections."""
+        self.handshake_round_trips = 0
+        """Further round trips for a new connection, which stand for TLS and authentication."""
         self._links: dict[tuple[str, str], Link] = {}
         self._listeners: dict[Address, Listener] = {}
         self._transports: dict[Transport, None] = {}
@@ -84,6 +86,8 @@ class Network(Medium):
         self.soon(listener.process, listener.accept, far)
         try:
             await back.passage()
+            for link in (forth, back) * self.handshake_round_trips:
+                await link.passage(rto_s=None)
         except BaseException:
             near.abort()
             raise

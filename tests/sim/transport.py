@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from .link import Link, Medium
+from .link import SEGMENT_BYTES, Link, Medium
 from .process import NETWORK_CONTEXT, Process
 
 Address = tuple[str, int]
@@ -35,6 +35,9 @@ class Socket:
     def fileno(self) -> int:
         """Return a number that is below all limits."""
         return 3
+
+    def setsockopt(self, *_: int) -> None:
+        """Ignore an option."""
 
 
 class Pipe:
@@ -98,7 +101,10 @@ class Pipe:
             return
         when_s, item = self._queue.popleft()
         random = self._medium.random
-        if item and len(item) > 1 and self._link.split and random.random() < self._link.split:
+        if item and self._link.bytes_per_s and len(item) > SEGMENT_BYTES:
+            self._queue.appendleft((self._link.next_turn_s(), item[SEGMENT_BYTES:]))
+            item = item[:SEGMENT_BYTES]
+        elif item and len(item) > 1 and self._link.split and random.random() < self._link.split:
             at = min(random.choice((1, 2, 3, 5, random.randrange(len(item)))) or 1, len(item) - 1)
             self._queue.appendleft((when_s + self._link.draw_delay_s(), item[at:]))
             self._last_s = max(self._last_s, self._queue[0][0])
