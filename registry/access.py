@@ -43,7 +43,7 @@ class Access:
         self, own: Connector, mechanism: str, connect: Callable[[Connector], Network]
     ) -> None:
         """Users log in with the mechanism and the TLS settings of the registry's own connector."""
-        self._tls, self._mechanism, self._connect = own.tls, mechanism, connect
+        self._own, self._mechanism, self._connect = own, mechanism, connect
         self._cache: dict[bytes, _Permissions] = {}
         """By a keyed digest of the credentials, so that no password stays in memory."""
         self._key = secrets.token_bytes()
@@ -79,7 +79,8 @@ class Access:
         return found.operations
 
     async def _ask(self, user: str, password: str) -> int:
-        network = self._connect(Connector(self._tls, Login(self._mechanism, user, password)))
+        login = Login(self._mechanism, user, password)
+        network = self._connect(Connector(self._own.tls, login, self._own.resolver))
         try:
             await network.start()
             (topic,) = (await describe(network)).topics

@@ -2,7 +2,9 @@
 
 framing              splits received bytes into frames, and refuses a frame that is too large
 connector            opens every outgoing connection
-login                authenticates it with SASL
+resolver             finds the addresses of host names, also while the name servers fail
+race                 tries several addresses or servers, without waiting for a silent one
+login                authenticates a connection with SASL
 tls, pem             explain a failed TLS handshake; read certificates and keys
 properties           parses the properties files in which clients and nodes have their settings
 placeholders         replaces ${file:...} and ${env:...} in such settings

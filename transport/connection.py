@@ -17,6 +17,9 @@ Invariants:
 - If a client exceeds a quota, the broker responds with a `throttle_time_ms`, and reads nothing from
   the connection for that time (KIP-219). The timeout of `submit` then starts when this time ends,
   or after MAX_QUOTA_DELAY_MS. A `request` fails earlier, but does not close the connection earlier.
+- On a slow link, the response to a fetch may take longer than its timeout, and a second attempt
+  would too. So while records are arriving, the timeout of a fetch counts from the last bytes. The
+  requests behind it wait as they do for a quota.
 - A frame that is longer than MAX_RESPONSE_BYTES, or has a negative length, closes the connection
   before memory is allocated for it (CVE-2026-10142).
 
@@ -82,6 +85,7 @@ _HANDSHAKE_VERSION: Final = 3  # the first with the client's name; newer ones ad
 _RESPONSE_START: Final = Struct(">ih")  # correlation id; in ApiVersions also the error code
 _CORRELATION_ID: Final = Struct(">i")
 _SASL_KEYS: Final = (ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE)
+_FETCH_KEYS: Final = (ApiKey.FETCH, ApiKey.SHARE_FETCH)
 _MAX_CORRELATION_ID: Final = 2**31 - 1
 _UNSUPPORTED_VERSION: Final = int(ErrorCode.UNSUPPORTED_VERSION)
 
@@ -101,6 +105,11 @@ class _PendingRequest:
     timer: asyncio.TimerHandle | None = None
     size_bytes: int = 0
 
+    @property
+    def is_fetch(self) -> bool:
+        """Whether the response contains records."""
+        return schema_of(self.response_class).key in _FETCH_KEYS
+
 
 class Connection(asyncio.BufferedProtocol):
     """One connection to one broker, from `Connector.connect`; it cannot be opened again."""
@@ -108,6 +117,8 @@ class Connection(asyncio.BufferedProtocol):
     def __init__(self, loop: asyncio.AbstractEventLoop, address: str, client_id: str) -> None:
         """`address` is HOST:PORT, for messages."""
         self.address = address
+        self.host, self.ip_addresses = "", list[str]()
+        """The host, and the addresses that it had when this connection opened."""
         self.versions: dict[int, tuple[int, int]] = {}
         """The lowest and highest supported version of each API, by API key."""
         self.features: dict[str, int] = {}
@@ -143,6 +154,8 @@ class Connection(asyncio.BufferedProtocol):
         self._pending: deque[_PendingRequest] = deque()
         self._next_correlation_id = 0
         self._throttled_until_s = -math.inf
+        self._records_heard_s = -math.inf
+        """When a part of an incomplete response to a fetch last arrived."""
         self._close_reason: str | None = None
         self._lost: asyncio.Future[None] = loop.create_future()
 
@@ -321,6 +334,8 @@ class Connection(asyncio.BufferedProtocol):
                 if not self.is_closed:
                     self._handle_response(frame if self.lends_buffer else memoryview(bytes(frame)))
             self._receiver.end_event()
+            if self._pending and self._receiver.has_started_frame and self._pending[0].is_fetch:
+                self._records_heard_s = self.heard_s
         except ProtocolError as error:
             self.abort(f"invalid response from the broker: {error}")
 
@@ -398,13 +413,15 @@ class Connection(asyncio.BufferedProtocol):
     def _time_out(
         self, pending: _PendingRequest, sent_s: float, timeout_ms: int, waits_for_quota: bool
     ) -> None:
-        """Fail a request without a response, and close the connection unless a quota delays it."""
+        """Fail a request without a response, and close the connection unless it is delayed."""
         delayed_until_s = min(self._throttled_until_s, sent_s + MAX_QUOTA_DELAY_MS / 1000)
-        end_s = delayed_until_s + timeout_ms / 1000
-        is_delayed = self._loop.time() < end_s
+        transfer_end_s = self._records_heard_s + timeout_ms / 1000
+        now_s, end_s = self._loop.time(), max(delayed_until_s + timeout_ms / 1000, transfer_end_s)
+        is_delayed = now_s < end_s
+        waits = is_delayed if waits_for_quota else pending.is_fetch and now_s < transfer_end_s
         name = api_name(schema_of(pending.response_class).key)
         message = f"{self.address} did not answer {name} within {timeout_ms} ms"
-        if not (is_delayed and waits_for_quota) and not pending.future.done():
+        if not waits and not pending.future.done():
             pending.future.set_exception(KafkaTimeout(message))
         if is_delayed:
             pending.timer = self._loop.call_at(

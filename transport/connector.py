@@ -7,15 +7,21 @@
 A client or a node has one Connector, and passes it to all its parts that connect. Sockets come from
 `create_connection` of the running event loop, which the simulator and the test kit replace. The
 modules for TLS and SASL are imported on use.
+
+While the name servers fail, connections go to the addresses that `Resolver` remembers. Another host
+may have such an address by now. So a broker there must have a certificate for the name, or else
+report the known cluster id. On a control port, every frame has the cluster id anyway.
 """
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Iterator
-from ipaddress import ip_address
+from collections.abc import Awaitable, Callable, Iterator
+from dataclasses import field, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from ..hosting.system.sockets import in_connection_order
+from ..hosting.system.keepalive import keep_alive
+from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.errors import KafkaError
 from ..protocol.lazy_dataclass import dataclass
 from .connection import SOFTWARE_NAME, Connection
@@ -30,6 +36,8 @@ from .errors import (
     NetworkException,
     WrongSecurityProtocol,
 )
+from .race import first_success
+from .resolver import Resolver
 from .timeouts import wait_in_steps
 
 if TYPE_CHECKING:
@@ -41,10 +49,12 @@ CONNECT_TIMEOUT_MS: Final = 4000
 """Timeout for each address of a host, because a network that drops packets returns no error."""
 TLS_TIMEOUT_MS: Final = 6000
 """The additional time for the handshake of TLS."""
+NEXT_ADDRESS_S: Final = 0.25
+"""After this time without a connection, the next address of the host is tried too (RFC 8305)."""
 TIMEOUT_STEP_S: Final = 0.25
 DIAGNOSIS_TIMEOUT_MS: Final = 10_000
 
-P = TypeVar("P", bound=asyncio.BaseProtocol)
+C = TypeVar("C", Connection, ControlConnection)
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -53,6 +63,7 @@ class Connector:
 
     tls: "SSLContext | None" = None
     login: "Login | None" = None
+    resolver: Resolver = field(default_factory=Resolver, compare=False)
 
     @property
     def security_protocol(self) -> str:
@@ -77,17 +88,35 @@ class Connector:
         Raises CannotConnect, KafkaTimeout, AuthenticationFailed or UnsupportedByCluster.
         """
         loop, address = asyncio.get_running_loop(), f"{host}:{port}"
-        connection = Connection(loop, address, client_id)
-        start_s, awaited = loop.time(), f"response from {address}"
-        try:
-            async with asyncio.timeout(timeout_ms / 1000):
-                await self._open(lambda: connection, host, port, timeout_ms)
+        start_s, awaited = loop.time(), f"answer of the name servers for {address}"
+        cluster_id = self.resolver.cluster_id(host, port)
+
+        async def connect_to(addresses: list[str], is_remembered: bool) -> Connection:
+            nonlocal awaited
+            awaited = f"response from {address}"
+            new = partial(Connection, loop, address, client_id)
+            connection = await self._open(new, host, addresses, port)
+            connection.host, connection.ip_addresses = host, addresses
+            try:
                 await connection.negotiate_versions(timeout_ms)
                 if self.login is not None:
                     awaited = f"end of the authentication with {address}"
                     await connection.authenticate(self.login.authenticate, timeout_ms)
-        except BaseException as error:
-            connection.abort("the handshake failed")
+                if is_remembered and not self._checks_host_name:
+                    await _require_cluster(connection, cluster_id, timeout_ms)
+                    self.abort_if_moved(connection)  # It may be another broker of that cluster.
+            except BaseException as error:
+                connection.abort("the handshake failed")
+                refusal = self.tls_refusal(connection.lost_with, host, port)
+                if refusal and isinstance(error, NetworkException):
+                    raise refusal from error
+                raise
+            return connection
+
+        try:
+            async with asyncio.timeout(timeout_ms / 1000):
+                return await self._reach(host, connect_to, checks_cluster=bool(cluster_id))
+        except Exception as error:
             if isinstance(error, TimeoutError):
                 waited_ms = int((loop.time() - start_s) * 1000)
                 raise KafkaTimeout(f"no {awaited} within {waited_ms} ms") from error
@@ -95,17 +124,15 @@ class Connector:
             kinds = (OSError, UnicodeError, OverflowError, NetworkException)
             if not isinstance(error, kinds) or isinstance(error, CannotConnect):
                 raise
-            if refusal := self.tls_refusal(connection.lost_with, host, port):
-                raise refusal from error
             reason = getattr(error, "strerror", None) or str(error) or "it closed the connection"
             kind = HungUp if _was_accepted(error) else CannotConnect
             raise kind(f"cannot connect to {address}: {reason}") from error
-        return connection
 
     async def connect_control(self, host: str, port: int, timeout_ms: int) -> ControlConnection:
         """Connect to a control port; raises AuthenticationFailed, or OSError as for a timeout."""
-        async with asyncio.timeout(timeout_ms / 1000):
-            connection = await self._open(ControlConnection, host, port, timeout_ms)
+
+        async def connect_to(addresses: list[str], _is_remembered: bool) -> ControlConnection:
+            connection = await self._open(ControlConnection, host, addresses, port)
             try:
                 if self.login is not None:
                     await self.login.authenticate_control(connection, f"{host}:{port}")
@@ -113,6 +140,14 @@ class Connector:
                 connection.close()
                 raise
             return connection
+
+        async with asyncio.timeout(timeout_ms / 1000):
+            return await self._reach(host, connect_to, checks_cluster=True)
+
+    def abort_if_moved(self, connection: Connection) -> None:
+        """Look up the host of a connection again, and close that if the host has new addresses."""
+        abort = partial(connection.abort, "the host has a new address")
+        self.resolver.if_moved(connection.host, connection.ip_addresses, abort)
 
     async def diagnose(
         self, host: str, port: int, error: KafkaError, timeout_ms: int
@@ -133,11 +168,12 @@ class Connector:
         from .tls import certificate_rejected, trusting_context
 
         address, has_tls = f"{host}:{port}", self.tls is not None
-        other = Connector(None if has_tls else trusting_context())
-        theirs = await Connector(self.tls)._protocol_of(host, port)
+        same = Connector(self.tls, resolver=self.resolver)
+        other = replace(same, tls=None if has_tls else trusting_context())
+        theirs = await same._protocol_of(host, port)
         theirs = theirs or await other._protocol_of(host, port)
         if theirs is None:
-            if not await (self if has_tls else other)._has_tls(host, port):
+            if not await (same if has_tls else other)._has_tls(host, port):
                 return None
             # In TLS 1.3, a server checks the client's certificate after the handshake.
             if has_tls:
@@ -168,41 +204,67 @@ class Connector:
     async def _has_tls(self, host: str, port: int) -> bool:
         """Return whether the handshake of TLS succeeds, apart from the client's certificate."""
         try:
-            (await Connector(self.tls).connect_control(host, port, DIAGNOSIS_TIMEOUT_MS)).close()
+            (await self.connect_control(host, port, DIAGNOSIS_TIMEOUT_MS)).close()
         except ClientCertificateRejected:
             pass
         except OSError:
             return False
         return True
 
-    async def _open(self, protocol: Callable[[], P], host: str, port: int, timeout_ms: int) -> P:
-        """Connect to the first address of the host that answers; raises the error of the last.
+    @property
+    def _checks_host_name(self) -> bool:
+        return self.tls is not None and self.tls.check_hostname
 
-        Each address leaves at least half of the remaining time for the next ones.
+    async def _reach(
+        self, host: str, connect_to: Callable[[list[str], bool], Awaitable[C]], checks_cluster: bool
+    ) -> C:
+        """Call `connect_to` with the addresses of a host, and with whether they are remembered."""
+        # A broker reports its cluster id only after the login, when a stranger would already have
+        # the password or the token.
+        reveals_secret = self.login is not None and self.login.reveals_secret
+        may_remember = self._checks_host_name or (checks_cluster and not reveals_secret)
+        while True:
+            with contextlib.suppress(_Moved):
+                if may_remember and (addresses := await self.resolver.remembered(host)):
+                    with contextlib.suppress(*_ERRORS_OF_STRANGERS):
+                        return await connect_to(addresses, True)
+                return await connect_to(await self.resolver.fresh(host), False)
+
+    async def _open(
+        self, protocol: Callable[[], C], host: str, addresses: list[str], port: int
+    ) -> C:
+        """Connect to the first of the host's addresses that answers; raises the last error.
+
+        Raises _Moved if the name gets other addresses meanwhile, because the old ones stay silent.
         """
-        loop = asyncio.get_running_loop()
-        deadline_s = loop.time() + timeout_ms / 1000
+        loop, moved = asyncio.get_running_loop(), asyncio.Event()
         name = host.removesuffix(".")  # Only DNS takes a final dot (RFC 6066).
         tls: dict[str, Any] = {"ssl": self.tls, "server_hostname": name} if self.tls else {}
         limit_s = (CONNECT_TIMEOUT_MS + (TLS_TIMEOUT_MS if tls else 0)) / 1000
 
-        async def attempt(address: str, timeout_s: float) -> P:
-            try:
-                connecting = loop.create_connection(protocol, address, port, **tls)
-                return (await wait_in_steps(connecting, _short_steps(timeout_s)))[1]
-            except OSError as error:
-                if refusal := self.tls_refusal(error, host, port):
-                    raise refusal from error
-                raise
+        def steps_s() -> Iterator[float]:
+            for step_s in _short_steps(limit_s):
+                yield step_s
+                if moved.is_set():
+                    return
+                self.resolver.if_moved(host, addresses, moved.set)
 
-        *first, last = await _addresses_of(loop, host, port)
-        for address in first:
-            try:
-                return await attempt(address, min(limit_s, (deadline_s - loop.time()) / 2))
-            except OSError as error:
-                if _was_accepted(error):
-                    raise
-        return await attempt(last, limit_s)
+        async def attempt(address: str) -> tuple[asyncio.Transport, C]:
+            connecting = loop.create_connection(protocol, address, port, **tls)
+            return await wait_in_steps(connecting, steps_s())
+
+        try:
+            transport, connection = await first_success(
+                attempt, addresses, NEXT_ADDRESS_S, _was_accepted, lambda late: late[0].abort()
+            )
+        except OSError as error:
+            if moved.is_set():
+                raise _Moved from error
+            if refusal := self.tls_refusal(error, host, port):
+                raise refusal from error
+            raise
+        keep_alive(transport)
+        return connection
 
     def tls_refusal(
         self, error: BaseException | None, host: str, port: int
@@ -216,6 +278,24 @@ class Connector:
 
 
 PLAINTEXT: Final = Connector()
+
+
+class _OtherCluster(Exception):
+    """The broker at a remembered address does not belong to the known cluster."""
+
+
+class _Moved(Exception):
+    """The host has got other addresses while a connection to it was being opened."""
+
+
+_ERRORS_OF_STRANGERS: Final = (AuthenticationFailed, WrongSecurityProtocol, _OtherCluster)
+"""At a remembered address, these do not stop the caller, because another host may have answered."""
+
+
+async def _require_cluster(connection: Connection, cluster_id: str, timeout_ms: int) -> None:
+    response = await connection.request(MetadataRequest(topics=[]), MetadataResponse, timeout_ms)
+    if response.cluster_id != cluster_id:
+        raise _OtherCluster
 
 
 def _short_steps(timeout_s: float) -> Iterator[float]:
@@ -236,19 +316,3 @@ def _was_accepted(error: BaseException) -> bool:
     """Return whether this error of a handshake came after the TCP connection was established."""
     is_of_tls = type(error).__module__ == "ssl"
     return is_of_tls or isinstance(error, (ConnectionResetError, BrokenPipeError, NetworkException))
-
-
-async def _addresses_of(loop: asyncio.AbstractEventLoop, host: str, port: int) -> list[str]:
-    """Return the IP addresses of a host, in the order in which to try them."""
-    try:
-        ip_address(host)
-    except ValueError:
-        found = await loop.getaddrinfo(host, port)
-        return in_connection_order(dict.fromkeys(_ip_of(each[4]) for each in found))
-    return [host]
-
-
-def _ip_of(address: tuple[Any, ...]) -> str:
-    """Return the IP address; a link-local one of IPv6 has the scope of its network interface."""
-    host, scope = address[0], address[3:]  # An IPv4 address has only host and port.
-    return f"{host}%{scope[0]}" if any(scope) else host

@@ -5,6 +5,7 @@ including the cancellation of a request: otherwise its response would be taken f
 """
 
 import asyncio
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, cast
 
 from ..protocol.control_frame import MAX_ANSWER_BYTES, SIZE, Known, decode, encode, payload_size
@@ -37,9 +38,16 @@ class ControlConnection(asyncio.StreamReaderProtocol):
         """The state of TLS; None without it."""
         return self._socket.get_extra_info("ssl_object")
 
-    async def exchange(self, request: object, cluster_id: str, known: Known) -> tuple[str, Any]:
+    async def exchange(
+        self,
+        request: object,
+        cluster_id: str,
+        known: Known,
+        on_progress: Callable[[], None] | None = None,
+    ) -> tuple[str, Any]:
         """Return the other node's cluster id and its response, of one of the `known` classes.
 
+        `on_progress` is called whenever a part of the response has arrived, and more must follow.
         Raises ConnectionError with the reason.
         """
         try:
@@ -47,7 +55,7 @@ class ControlConnection(asyncio.StreamReaderProtocol):
                 raise EOFError
             self._socket.write(encode(request, cluster_id))
             head = await self._reader.readexactly(SIZE.size)
-            payload = await self._reader.readexactly(payload_size(head, MAX_ANSWER_BYTES))
+            payload = await self._read(payload_size(head, MAX_ANSWER_BYTES), on_progress)
             return decode(payload, known)
         except (OSError, EOFError, ProtocolError) as error:
             self.close()
@@ -60,3 +68,14 @@ class ControlConnection(asyncio.StreamReaderProtocol):
     def close(self) -> None:
         """Close at once, without sending buffered data."""
         self._socket.abort()
+
+    async def _read(self, size_bytes: int, on_progress: Callable[[], None] | None) -> bytes:
+        parts: list[bytes] = []
+        while size_bytes:
+            if parts and on_progress is not None:
+                on_progress()
+            if not (part := await self._reader.read(size_bytes)):
+                raise EOFError
+            parts.append(part)
+            size_bytes -= len(part)
+        return b"".join(parts)

@@ -59,6 +59,11 @@ class Login:
         self._in_thread = in_thread
         self._salted: dict[tuple[bytes, int], bytes] = {}
 
+    @property
+    def reveals_secret(self) -> bool:
+        """Whether the server gets the password or the token; SCRAM sends only a proof."""
+        return self.mechanism in (sasl.PLAIN, sasl.OAUTHBEARER)
+
     async def authenticate(self, connection: Connection, timeout_ms: int) -> int:
         """Authenticate a connection to a broker; return the session's lifetime in ms, or 0.
 

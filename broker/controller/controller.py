@@ -737,6 +737,8 @@ class Controller:
             self.is_active = False
             for listener in self.on_resigned:
                 listener()
+        if self._peers is not None and self.leader_id in self._peers.voters:
+            self._peers.note_leader(self.epoch)
         self._notify_waiters()
 
     def _admit_voter(self, node: ReplicaKey) -> None:
@@ -814,5 +816,5 @@ def _finish(future: asyncio.Future[CommandResult], outcome: CommandResult | Exce
         future.set_result(outcome)
 
 
-async def _no_peers(node_id: int, request: Request) -> None:
+async def _no_peers(node_id: int, request: Request, on_progress: Callable[[], None]) -> None:
     """Do nothing: replaces the function that sends requests if there is only one voter."""

@@ -66,7 +66,9 @@ class NodeParts:
             brokers, routes = self.image.brokers, self.config.routes
             listener = peer_listener(self.config)
             address_of = partial(peer_address, brokers=brokers, routes=routes, listener=listener)
-            self._brokers = Brokers(self.config.node_id, address_of, self.loop, self.connector)
+            self._brokers = Brokers(
+                self.config.node_id, address_of, self.loop, self.connector, registered=brokers
+            )
         return self._brokers
 
     def metadata_changed(self) -> None:

@@ -128,7 +128,9 @@ class OtherLeaders:
         """Not those of the coordinators: a page must not wait behind their requests."""
         purpose = Purpose(CLIENT_ID, TIMEOUT_MS, TIMEOUT_MS, self._failed)
         loop = asyncio.get_running_loop()
-        return Brokers(NO_NODE, self._address_of, loop, self._connector, purpose)
+        return Brokers(
+            NO_NODE, self._address_of, loop, self._connector, purpose, self._image.brokers
+        )
 
     def _address_of(self, broker_id: int) -> Address | None:
         return peer_address(broker_id, self._image.brokers, self._routes, self._listener)

@@ -34,13 +34,14 @@ from ...protocol.control import (
 from ...protocol.errors import ErrorCode
 from ...transport.addresses import Address
 from ...transport.connector import Connector
-from ..config.addresses import inter_broker_listener
+from ..config.addresses import inter_broker_listener, peer_listener
 from ..config.broker import BrokerConfig
 from ..controller.brokers import leads_partitions
 from ..controller.controller import Controller, ControllerUnavailable
 from ..controller.features import ANNOUNCED_FEATURES, FORMAT_WITH_VOTER_CHANGES
 from ..metadata.live_config import LiveConfig
-from ..metadata.records import BrokerState
+from ..metadata.records import BrokerRegistered, BrokerState
+from ..peers.addresses import peer_address
 from ..raft.messages import NO_NODE
 from ..raft.peers import CannotJoinCluster
 from ..replica import disk_watch
@@ -431,6 +432,8 @@ class ClusterMember:
         replicas.on_isr_proposal = self._changes.propose
         replicas.lacks_metadata = self._may_lack_metadata
         await session.register()
+        self._note_brokers()
+        self._controller.listeners.append(self._note_registration)
         self._start_fetching(session)
         self._controller.listeners.append(lambda _record, _index: self._update_lease(session))
         self._update_lease(session)
@@ -467,6 +470,17 @@ class ClusterMember:
             if part is not None:
                 await part.stop()
         self._replica_host.fetcher = None
+
+    def _note_registration(self, record: object, _index: int) -> None:
+        if isinstance(record, BrokerRegistered):
+            self._note_brokers()
+
+    def _note_brokers(self) -> None:
+        """Prepare the names of the other brokers for a failure of the name servers."""
+        config, brokers = self._config, self._controller.image.brokers
+        others = (each for each in brokers if each != config.node_id)
+        found = (peer_address(e, brokers, config.routes, peer_listener(config)) for e in others)
+        self._connector.resolver.note_brokers(filter(None, found), self._controller.cluster_id)
 
     def _start_fetching(self, session: BrokerSession) -> None:
         self._fetcher = ReplicaFetcher(

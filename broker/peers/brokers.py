@@ -10,11 +10,14 @@ does not repeat a request without a response: only the caller knows whether that
 
 A broker that hangs keeps its connections open. When another one has taken over its partitions, its
 requests end without a response, so that the callers can turn to the new leader.
+
+A machine that loses its power closes no connection either, and its broker may return on another
+one. So a connection serves only the registration of the broker for which it was opened.
 """
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import NamedTuple, TypeVar
 
 from ...protocol.api import api_name
@@ -23,7 +26,7 @@ from ...protocol.schema import schema_of
 from ...transport.addresses import Address
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
-from ..metadata.image import TopicImage
+from ..metadata.image import BrokerImage, TopicImage
 from ..raft.messages import NO_NODE
 from ..runtime.outcome import outcome
 from ..runtime.refusal_log import RefusalLog
@@ -59,7 +62,10 @@ class Brokers:
         loop: asyncio.AbstractEventLoop,
         connector: Connector = PLAINTEXT,
         purpose: Purpose = COORDINATION,
+        registered: Mapping[int, BrokerImage] | None = None,
     ) -> None:
+        """`registered` is the table of brokers in the metadata image."""
+        self._registered: Mapping[int, BrokerImage] = {} if registered is None else registered
         self._client_id = purpose.client_id.format(node_id=node_id)
         self._purpose = purpose
         self._connector = connector
@@ -67,6 +73,8 @@ class Brokers:
         self._loop = loop
         self._connections: dict[tuple[int, type], asyncio.Task[Connection]] = {}
         """The last attempt to connect, by broker id and class of the requests."""
+        self._epochs: dict[tuple[int, type], int | None] = {}
+        """The broker's epoch at the time of each of these attempts."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._waiting: dict[asyncio.Timeout, Callable[[], bool]] = {}
         """The timeouts with which `leaders_changed` ends requests, and the `is_leader` of each."""
@@ -171,8 +179,13 @@ class Brokers:
     async def _connect(self, broker_id: int, request_class: type) -> Connection:
         """Return the connection for an API; if there is none, open it, or wait until it is open."""
         key = broker_id, request_class
-        attempt = self._connections.get(key)
+        attempt, broker = self._connections.get(key), self._registered.get(broker_id)
+        epoch = None if broker is None else broker.epoch
+        connection = _open_connection(attempt) if attempt is not None and attempt.done() else None
+        if connection is not None and self._epochs[key] != epoch:
+            connection.abort("the broker has restarted")
         if attempt is None or (attempt.done() and _open_connection(attempt) is None):
+            self._epochs[key] = epoch
             attempt = self._connections[key] = self._loop.create_task(self._open(broker_id))
             # It may fail when no request waits for it any more. Asyncio would log its exception.
             attempt.add_done_callback(_open_connection)

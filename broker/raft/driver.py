@@ -60,9 +60,9 @@ RESPONSE_TIMEOUT_S = 5.0
 """Minimum time after which a request of another node is dropped. The state machine does not respond
 to a request for a vote while its disk is full or busy."""
 log = logging.getLogger("minikafka.controller")
-SendToNode = Callable[[int, Request], Awaitable[Response | None]]
+SendToNode = Callable[[int, Request, Callable[[], None]], Awaitable[Response | None]]
 """Sends a request to a node. Returns None if it is lost; raises ControllerUnavailable if the node
-is unreachable.
+is unreachable. It calls the function whenever a part of a long response arrives.
 """
 
 
@@ -343,8 +343,9 @@ class RaftDriver:
         raft = self._raft
         if raft is None:
             return
+        on_progress = partial(self._handle, partial(raft.response_arrives, effect.number))
         try:
-            response = await self._send_to_node(effect.to, effect.request)
+            response = await self._send_to_node(effect.to, effect.request, on_progress)
         except ControllerUnavailable:
             self._handle(partial(raft.request_failed, effect.number))
         else:

@@ -80,12 +80,24 @@ class Link:
         self._next_attempt_s = 0.0
         self._logged_errors = {} if logged_errors is None else logged_errors
 
-    async def send_request(self, request: Any, timeout_ms: int) -> Any:
-        """Send a request and return the response, maybe Refused; raises ControllerUnavailable."""
+    async def send_request(
+        self, request: Any, timeout_ms: int, on_progress: Callable[[], None] | None = None
+    ) -> Any:
+        """Send a request and return the response, maybe Refused; raises ControllerUnavailable.
+
+        With `on_progress`, each part of a long response calls it, and restarts the timeout.
+        """
+        limit = asyncio.timeout(timeout_ms / 1000)
+
+        def note_progress() -> None:
+            if on_progress is not None:
+                limit.reschedule(asyncio.get_running_loop().time() + timeout_ms / 1000)
+                on_progress()
+
         try:
-            async with asyncio.timeout(timeout_ms / 1000), self._lock:
+            async with limit, self._lock:
                 await self._connect()
-                return await self._exchange(request)
+                return await self._exchange(request, note_progress)
         except TimeoutError:
             name = message_type(request)
             message = f"{self} did not answer {name} within {timeout_ms} ms"
@@ -106,7 +118,7 @@ class Link:
         return self._their_cluster_id
 
     def close(self) -> None:
-        """Close the connection at once. No request may be waiting."""
+        """Close the connection at once; a request in flight raises ControllerUnavailable."""
         if self._connection is not None:
             self._connection.close()
             self._connection = None
@@ -129,6 +141,17 @@ class Link:
         backoff_s = min(FIRST_BACKOFF_S * 2 ** min(self._failures - 1, 10), LONGEST_BACKOFF_S)
         self._next_attempt_s = loop.time() + backoff_s
         try:
+            await self._open()
+        except asyncio.CancelledError:
+            # The request has timed out, which was pause enough. A backoff would use up the time
+            # that the next request needs for its handshake.
+            self._next_attempt_s = 0.0
+            raise
+        self._failures = 0
+        self._logged_errors.pop(self._address, None)
+
+    async def _open(self) -> None:
+        try:
             self._connection = await self._connector.connect_control(*self._address, CONNECT_MS)
         except (OSError, AuthenticationFailed) as error:
             reason = str(error) or "it does not answer"
@@ -143,8 +166,6 @@ class Link:
                 log.error("%s", error)
             self._logged_errors[self._address] = str(error)
             raise
-        self._failures = 0
-        self._logged_errors.pop(self._address, None)
 
     async def _authenticate(self, secret: ClusterSecret, binding: bytes) -> None:
         """Prove to the other node that this one knows the cluster secret, and check its proof."""
@@ -176,11 +197,13 @@ class Link:
             raise WrongPeer(f"{self} answered: {response.message}")
         raise WrongPeer(f"{self} sent an unexpected response; check that it runs minikafka")
 
-    async def _exchange(self, request: Any) -> Any:
+    async def _exchange(self, request: Any, on_progress: Callable[[], None] | None = None) -> Any:
         if self._connection is None:
             raise ControllerUnavailable(f"the connection to {self} was closed")
         try:
-            exchange = self._connection.exchange(request, self._cluster_id(), RESPONSES)
+            exchange = self._connection.exchange(
+                request, self._cluster_id(), RESPONSES, on_progress
+            )
             self._their_cluster_id, response = await exchange
         except ConnectionError as error:
             # In TLS 1.3, a server checks the client's certificate after the handshake.

@@ -55,6 +55,8 @@ PURPOSES: Final[dict[type, str]] = {
     Forward: "forwarded",
 }
 """Class of a request -> purpose of the connection that sends it; "requests" for all others."""
+OF_ONE_CONTROLLER: Final = ("in sync", "forwarded", "requests")
+"""The purposes whose requests wait long for the controller; see `Peers.note_leader`."""
 FIND_VOTERS_TIMEOUT_MS = 2000
 FIND_VOTERS_BACKOFF_S = 0.2
 FIND_CLUSTER_BACKOFF_S = 0.05
@@ -162,6 +164,7 @@ class Peers:
         self._random = random
         self._find_timeout_ms = max(FIND_VOTERS_TIMEOUT_MS, config.timeouts.vote_request_ms)
         self._links: dict[tuple[int, str], Link] = {}
+        self._leader_epoch: int | None = None
         self._in_other_quorum: set[int] = set()
         """The voters that have last responded as members of a cluster with other voters."""
         self._logged_errors: dict[Address, str] = {}
@@ -193,21 +196,42 @@ class Peers:
             return f"cannot get the list of voters: {errors}"
         return f"no majority of {voter_list(self.voters)} is reachable: {errors}"
 
-    async def send_request(self, node_id: int, request: Any, timeout_ms: int) -> Any:
-        """Send a request to a voter and return the response; raises ControllerUnavailable."""
-        link = self._link_to(node_id, request.__class__)
-        return await self._note_error(f"node {node_id}", link.send_request(request, timeout_ms))
+    def note_leader(self, epoch: int) -> None:
+        """Note that this epoch has a leader, and close the connections to earlier controllers.
 
-    async def send_raft_request(self, node_id: int, request: Request) -> Response | None:
+        A machine that loses its power closes no connection. Requests would wait there until they
+        time out, also if its node returns on another machine, and is elected again.
+        """
+        self._config.connector.resolver.prepare(host for host, _ in self.voters.values())
+        if self._leader_epoch not in (None, epoch):
+            for (_, purpose), link in self._links.items():
+                if purpose in OF_ONE_CONTROLLER:
+                    link.close()
+        self._leader_epoch = epoch
+
+    async def send_request(
+        self,
+        node_id: int,
+        request: Any,
+        timeout_ms: int,
+        on_progress: Callable[[], None] | None = None,
+    ) -> Any:
+        """Send a request to a voter, as `Link.send_request`; raises ControllerUnavailable."""
+        link = self._link_to(node_id, request.__class__)
+        sending = link.send_request(request, timeout_ms, on_progress)
+        return await self._note_error(f"node {node_id}", sending)
+
+    async def send_raft_request(
+        self, node_id: int, request: Request, on_progress: Callable[[], None]
+    ) -> Response | None:
         """Send a Raft request to a voter; return the response, None if it is lost or invalid.
 
         Raises ControllerUnavailable if the voter is unreachable.
         """
         timeouts, is_vote = self._config.timeouts, isinstance(request, VoteRequest)
+        timeout_ms = timeouts.vote_request_ms if is_vote else timeouts.fetch_request_ms
         try:
-            response = await self.send_request(
-                node_id, request, timeouts.vote_request_ms if is_vote else timeouts.fetch_request_ms
-            )
+            response = await self.send_request(node_id, request, timeout_ms, on_progress)
             if isinstance(response, RaftFetchResponse):
                 check_fetched(response.batches)
         except (NoAnswerInTime, ProtocolError):

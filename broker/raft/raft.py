@@ -220,6 +220,17 @@ class Raft:
             return self._handle_keep_alive_response(number, response, now_ms)
         return self._writes.run(partial(self._handle_response, number, response), now_ms)
 
+    def response_arrives(self, number: int, now_ms: int) -> list[Effect]:
+        """Note that a part of the response to the SendRequest with this number has arrived.
+
+        On a slow link, records take longer than the timeout of a fetch, and would do so again.
+        """
+        if number == self._fetch_number:
+            self._fetch_at_ms = now_ms + self._timeouts.fetch_request_ms
+            if self._fetch_target == self.leader_id:
+                self._become_follower(self.leader_id, now_ms)
+        return []
+
     def request_failed(self, number: int, now_ms: int) -> list[Effect]:
         """Handle the failure of the SendRequest with this number: the node is unreachable."""
         if self._writes.is_writing_log:
@@ -528,9 +539,12 @@ class Raft:
         return self._fetch_from(to, now_ms)
 
     def _fetch_from(self, to: int, now_ms: int) -> list[Effect]:
-        ask = self._new_request(
-            to, RaftFetchRequest(self.epoch, self.me, self.log.end, self.log.high_watermark)
-        )
+        # After a lost fetch, this one needs a new connection. With 50 ms between the nodes, the
+        # handshake leaves no time to wait for records, so every further fetch would be lost too.
+        # The leader responds at once to a node that claims not to know the high watermark.
+        is_late = now_ms >= self._leader_heard_ms + self._timeouts.fetch_request_ms
+        known = 0 if is_late else self.log.high_watermark
+        ask = self._new_request(to, RaftFetchRequest(self.epoch, self.me, self.log.end, known))
         self._fetch_number, self._fetch_target = ask.number, to
         self._fetch_at_ms = now_ms + self._timeouts.fetch_request_ms
         return [ask]

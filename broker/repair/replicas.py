@@ -95,7 +95,9 @@ class ReplicaRepairs:
         config = live.config
         routes, listener = config.routes, peer_listener(config)
         address_of = partial(peer_address, brokers=image.brokers, routes=routes, listener=listener)
-        self._brokers = Brokers(config.node_id, address_of, self._loop, connector, REPAIR)
+        self._brokers = Brokers(
+            config.node_id, address_of, self._loop, connector, REPAIR, image.brokers
+        )
         self._tasks: dict[object, asyncio.Task[None]] = {}
         self._writing = asyncio.Lock()
         self._refused: dict[TopicPartition, set[int]] = {}

@@ -20,6 +20,7 @@ from ...transport.connector import DIAGNOSIS_TIMEOUT_MS, PLAINTEXT, Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed, CannotConnect, WrongSecurityProtocol
 from ...transport.login import Login
+from ...transport.resolver import Resolver
 from ..config.addresses import control_listener, inter_broker_listener
 from ..config.broker import NODE_USER, BrokerConfig
 from ..config.options import ConfigError
@@ -70,7 +71,7 @@ class NodeConnector(Connector):
 
     def _renewed(self) -> Connector:
         keystore = self.listener.keystore
-        return Connector(keystore and keystore.client_context(), self.login)
+        return Connector(keystore and keystore.client_context(), self.login, self.resolver)
 
 
 def node_connectors(
@@ -83,14 +84,15 @@ def node_connectors(
 
     `listeners` are those with TLS or SASL. `password` is that of NODE_USER; empty without a secret.
     """
+    resolver = Resolver()
 
     def connector(name: str, login_of: Callable[[ListenerSecurity], Login | None]) -> Connector:
         listener = listeners.get(name)
         if listener is None:
-            return PLAINTEXT
+            return Connector(resolver=resolver)
         tls = listener.keystore and listener.keystore.client_context()
         login = login_of(listener) if listener.mechanisms else None
-        return NodeConnector(tls, login, listener=listener, problems=problems)
+        return NodeConnector(tls, login, resolver, listener=listener, problems=problems)
 
     def broker_login(listener: ListenerSecurity) -> Login | None:
         if password:

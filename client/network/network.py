@@ -33,6 +33,7 @@ Left out: fetching from the nearest replica (KIP-392).
 import asyncio
 from asyncio.tasks import sleep
 from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
 from functools import partial
@@ -42,6 +43,7 @@ from typing import Final, TypeVar
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
+from ...transport.addresses import is_name
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
 from ...transport.errors import (
@@ -52,6 +54,7 @@ from ...transport.errors import (
     WrongCredentials,
     WrongSecurityProtocol,
 )
+from ...transport.race import first_success
 from ..errors import ClientNotRunning, last_error
 from ..lifecycle.tasks import BackgroundTask, OnEnd, TaskFunction, require_loop
 from .metadata import FIRST_VERSION_OF_EPOCHS, Metadata, TopicInfo, without_epochs
@@ -66,6 +69,8 @@ CONTROLLER: Final = -2
 CONNECT_MS: Final = 1000
 """Time to connect to a leader or coordinator; after that it is looked up again, as it may have
 changed."""
+NEXT_SERVER_MS: Final = 500
+"""After this time without metadata from a bootstrap server, the next one is tried too."""
 REFRESH_MS: Final = 1000
 """Minimum time for a response with metadata. After that another broker gets the request, as the
 first one may be frozen."""
@@ -294,6 +299,16 @@ class Network:
             if not await self.changed.wait(deadline_ms):
                 raise KafkaTimeout(self._unreachable(chosen, lane))
 
+    async def has_moved(self, connection: Connection) -> bool:
+        """Return whether the host of an idle connection has a new address; if so, that is closed.
+
+        Call it before a request that cannot be repeated, and therefore has no `watch`.
+        """
+        if self._may_have_moved(connection):
+            self.settings.connector.abort_if_moved(connection)
+            await self.settings.connector.resolver.answers_in_time(connection.host)
+        return connection.is_closed
+
     async def request(
         self, request: object, response_class: type[T], timeout_ms: int, node_id: int = ANY_NODE
     ) -> T:
@@ -363,39 +378,44 @@ class Network:
     async def _bootstrap(self) -> None:
         """Request metadata from one bootstrap server after the other, until one responds.
 
-        They share the time limit evenly, so that a frozen server leaves time for the others.
+        A host that is switched off does not refuse the connection, so the attempts overlap.
         """
-        deadline_ms = self.now_ms() + self.settings.request_timeout_ms
+        timeout_ms = self.settings.request_timeout_ms
         errors: list[KafkaError] = []
         nodes = self._bootstrap_ids()
         self._random.shuffle(nodes)
-        for number, node_id in enumerate(nodes):
-            channel = self._channel(node_id)
-            host, port = self.settings.bootstrap_servers[_bootstrap_id(node_id)]
-            timeout_ms = max(deadline_ms - self.now_ms(), 0) // (len(nodes) - number)
-            end_ms = self.now_ms() + timeout_ms
-            try:
-                async with asyncio.timeout(timeout_ms / 1000):
-                    await channel.open(host, port, timeout_ms)
-                    if channel.connection is not None:
-                        await self._refresh(channel.connection, timeout_ms)
-                        return
-            except KafkaError as error:
-                channel.error = error
-            except TimeoutError:
-                channel.close()  # Later requests must not use this connection.
-                channel.error = KafkaTimeout(f"no answer from {host}:{port} within {timeout_ms} ms")
-            if channel.error is not None:
-                left_ms = max(end_ms - self.now_ms(), 0)
-                connector = self.settings.connector
-                errors.append(await connector.diagnose(host, port, channel.error, left_ms))
-            if isinstance(channel.error, WrongCredentials | NoToken):
-                break  # The other servers would say the same.
+        attempt = partial(self._try_server, deadline_ms=self.now_ms() + timeout_ms, errors=errors)
+        step_s = min(NEXT_SERVER_MS, timeout_ms / len(nodes)) / 1000
+        with suppress(KafkaError):
+            first = await first_success(attempt, nodes, step_s, _concerns_all_servers)
+            for channel in map(self._channel, nodes):
+                if channel is not first and channel.connection is not None:
+                    channel.close()  # Its server may be frozen.
+            return
         for error in errors:
             if isinstance(error, AuthenticationFailed | WrongSecurityProtocol | NoToken):
                 raise error
         kind = KafkaTimeout if any(isinstance(e, KafkaTimeout) for e in errors) else CannotConnect
         raise kind("; ".join(map(str, errors)) + "; is a broker running there?")
+
+    async def _try_server(
+        self, node_id: int, deadline_ms: int, errors: list[KafkaError]
+    ) -> "Channel":
+        """Get the metadata from a bootstrap server; else add the reason to `errors`, and raise."""
+        channel = self._channel(node_id)
+        host, port = self.settings.bootstrap_servers[_bootstrap_id(node_id)]
+        timeout_ms = max(deadline_ms - self.now_ms(), 0)
+        try:
+            await channel.open(host, port, timeout_ms)
+            if channel.connection is not None:
+                await self._refresh(channel.connection, max(deadline_ms - self.now_ms(), 0))
+                return channel
+        except KafkaError as error:
+            channel.error = error
+        failure = channel.error or CannotConnect(f"{host}:{port} has closed the connection")
+        left_ms = max(deadline_ms - self.now_ms(), 0)
+        errors.append(await self.settings.connector.diagnose(host, port, failure, left_ms))
+        raise failure
 
     async def _keep_fresh(self) -> None:
         """Refresh the metadata whenever it is due, for ever."""
@@ -437,7 +457,14 @@ class Network:
             return  # The response came while the event loop was blocked.
         if self.metadata.is_replaced(connection.address, partitions):
             connection.abort("the broker does not respond, and the cluster has replaced it")
+        for each in self._connections():
+            if each.address == connection.address and self._may_have_moved(each):
+                self.settings.connector.abort_if_moved(each)
         self._broker_is_late(connection.address)
+
+    def _may_have_moved(self, connection: Connection) -> bool:
+        """A connection that responds is kept, because some names change their address regularly."""
+        return self.loop.time() >= connection.heard_s + IDLE_S and is_name(connection.host)
 
     def _drop_if_forgotten(self, connection: Connection, heard_s: float) -> None:
         """If an idle connection has not responded, close it and the other idle ones."""
@@ -468,12 +495,14 @@ class Network:
         """Return an idle connection to a random broker; start to open one if there is none.
 
         The broker that was asked before may be cut off from the rest of the cluster. Then it does
-        not know the new leaders.
+        not know the new leaders. The others are late until they stop waiting for its replicas, so
+        one that has responded since then counts as reachable.
         """
         reachable = [
             each
             for each in self.metadata.brokers
-            if self._channel(each).error is None and not self._was_late_at_ms(each)
+            if self._channel(each).error is None
+            and self._channel(each).heard_s * 1000 >= self._was_late_at_ms(each)
         ]
         connection = self.ready(self._random.choice(reachable)) if reachable else None
         return None if connection is None or connection.waiting_count else connection
@@ -499,6 +528,10 @@ class Network:
             if version < FIRST_VERSION_OF_EPOCHS:
                 response = without_epochs(response)
             self.metadata.update(response, self.now_ms())
+            brokers = [(each.host, each.port) for each in response.brokers]
+            self.settings.connector.resolver.note_brokers(
+                [*brokers, *self.settings.bootstrap_servers], response.cluster_id or ""
+            )
             self._patience_ms = max(REFRESH_MS, 2 * (self.now_ms() - sent_ms))
         except KafkaError:
             self.metadata.failed()
@@ -801,6 +834,11 @@ class Wakeup:
 def _bootstrap_id(index: int) -> int:
     """Convert the index of a bootstrap server to its node id (-3, -4, ...), or back."""
     return -3 - index
+
+
+def _concerns_all_servers(error: BaseException) -> bool:
+    """Return whether the other bootstrap servers would fail in the same way."""
+    return isinstance(error, WrongCredentials | NoToken) or not isinstance(error, KafkaError)
 
 
 def _unknown_topic(name: str, error: ErrorCode) -> str:

@@ -373,6 +373,7 @@ FIXED_VALUES: Final[dict[str, str]] = {
     "group.protocol": "classic",
     "api.version.request": "true",
     "client.dns.lookup": "use_all_dns_ips",
+    "socket.keepalive.enable": "true",
     "metadata.max.idle.ms": "300000",
     "enable.partition.eof": "false",
     "partitioner.adaptive.partitioning.enable": "false",

@@ -8,7 +8,7 @@ import os
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
-from ...transport.connector import PLAINTEXT, Connector
+from ...transport.connector import Connector
 
 if TYPE_CHECKING:
     from ssl import SSLContext
@@ -45,7 +45,7 @@ def connector_of(options: Mapping[str, Any]) -> Connector:
                 f"{needy[0]} needs security_protocol (security.protocol): SSL for TLS, or SASL_SSL "
                 "for TLS with a password or token"
             )
-        return PLAINTEXT
+        return Connector()
     if protocol not in PROTOCOLS:
         raise ValueError(f"security_protocol must be one of {', '.join(PROTOCOLS)}: {protocol!r}")
     login = _login(given) if protocol.startswith("SASL_") else None

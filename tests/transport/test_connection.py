@@ -21,7 +21,7 @@ from minikafka.protocol.api.produce import (
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.testing.ports import ReservedPorts
 from minikafka.transport.connection import MAX_RESPONSE_BYTES, Connection
-from minikafka.transport.connector import Connector, _addresses_of
+from minikafka.transport.connector import Connector
 from minikafka.transport.errors import (
     CannotConnect,
     KafkaTimeout,
@@ -29,6 +29,7 @@ from minikafka.transport.errors import (
     UnsupportedByCluster,
 )
 
+from .names import resolve_to
 from .requests import LONG_MS, metadata_of, request_for
 from .scripted_broker import (
     API_VERSIONS,
@@ -336,16 +337,6 @@ async def test_a_slow_connection_stays_open_while_it_takes_posted_data():
     assert transport.left_bytes == []
 
 
-async def test_a_link_local_address_keeps_its_scope(monkeypatch):
-    loop = asyncio.get_running_loop()
-
-    async def resolve(host: str, port: int) -> Any:
-        return [(0, 0, 0, "", ("fe80::1", port, 0, 2)), (0, 0, 0, "", ("127.0.0.1", port))]
-
-    monkeypatch.setattr(loop, "getaddrinfo", resolve)
-    assert await _addresses_of(loop, "kafka.local", 9092) == ["fe80::1%2", "127.0.0.1"]
-
-
 async def test_close_fails_pending_requests(broker):
     broker.handlers[METADATA] = lambda _: SILENCE
     connection = await connect(broker)
@@ -364,21 +355,15 @@ async def test_a_closed_port_is_a_clear_error():
 
 
 async def test_a_host_is_reached_at_its_second_address(broker, monkeypatch):
-    limit = "minikafka.transport.connector.CONNECT_TIMEOUT_MS"
-    monkeypatch.setattr(limit, 50)
     loop = asyncio.get_running_loop()
     connect = loop.create_connection
 
-    async def resolve(host: str, port: int) -> Any:
-        return [(0, 0, 0, "", (address, port)) for address in ("127.0.0.9", "127.0.0.1")]
-
     async def connect_to_the_second(factory: Any, address: str, port: int) -> Any:
         if address != "127.0.0.1":
-            monkeypatch.setattr(limit, LONG_MS)  # for the second address
             await asyncio.Event().wait()  # as if the network dropped all packets
         return await connect(factory, address, port)
 
-    monkeypatch.setattr(loop, "getaddrinfo", resolve)
+    resolve_to(monkeypatch, "127.0.0.9", "127.0.0.1")
     monkeypatch.setattr(loop, "create_connection", connect_to_the_second)
     connection = await Connector().connect("kafka", broker.port)
     assert (await connection.request(request_for("a"), MetadataResponse, LONG_MS)).brokers

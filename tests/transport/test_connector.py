@@ -1,6 +1,7 @@
 """Tests of connections with TLS and SASL: each way to fail has its own error."""
 
 import asyncio
+import socket
 import ssl
 
 import pytest
@@ -13,6 +14,7 @@ from minikafka.transport.connector import PLAINTEXT, Connector
 from minikafka.transport.login import Login
 
 from ..support.certificates import identity
+from .names import resolve_to
 from .requests import FOR_EVER_MS, error_of
 from .scripted_broker import API_VERSIONS, HANG_UP, ScriptedBroker
 from .secure_front import MECHANISMS, PASSWORD, SecureFront
@@ -44,10 +46,7 @@ async def test_a_node_without_security_is_named_as_such(shared_broker, protocol)
 
 
 async def test_a_host_name_may_end_with_a_dot(shared_broker, monkeypatch):
-    async def addresses_of(*_) -> list[str]:
-        return ["127.0.0.1"]
-
-    monkeypatch.setattr("minikafka.transport.connector._addresses_of", addresses_of)
+    resolve_to(monkeypatch, "127.0.0.1")
     async with SecureFront(shared_broker.bootstrap_servers, "SSL", name="kafka.test") as front:
         connector = AdminClient(**front.options()).connector
         (await connector.connect("kafka.test.", front.port)).abort("the test has ended")
@@ -130,3 +129,13 @@ async def test_a_renewal_that_ends_the_lifetime_keeps_the_order_of_requests(shar
 def test_the_principal_is_known_for_a_password_but_not_for_a_token():
     assert Connector(login=Login("PLAIN", "alice", PASSWORD)).principal == "User:alice"
     assert Connector(login=Login("OAUTHBEARER", token_provider=lambda: "token")).principal is None
+
+
+async def test_the_system_probes_idle_connections():
+    async with ScriptedBroker() as broker:
+        connection = await Connector().connect("127.0.0.1", broker.port)
+        option = connection._transport.get_extra_info("socket").getsockopt
+        idle = getattr(socket, "TCP_KEEPIDLE", None) or socket.TCP_KEEPALIVE
+        assert option(socket.SOL_SOCKET, socket.SO_KEEPALIVE)
+        assert option(socket.IPPROTO_TCP, idle) == 60
+        connection.abort("the test has ended")

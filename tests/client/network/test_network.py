@@ -23,6 +23,7 @@ from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError
 
 from ...support.waiting import until
+from ...transport.names import resolve_to
 from ...transport.scripted_broker import API_VERSIONS, HANG_UP, METADATA, SILENCE, ScriptedBroker
 from ..cluster import Cluster
 
@@ -91,15 +92,12 @@ async def test_bootstrap_servers_are_reached_at_their_second_address(scripted, m
     loop = asyncio.get_running_loop()
     connect = loop.create_connection
 
-    async def resolve(host: str, port: int) -> Any:
-        return [(0, 0, 0, "", (address, port)) for address in ("::1", "127.0.0.1")]
-
     async def connect_without_ipv6(factory: Any, address: str, port: int) -> Any:
         if address == "::1":
             await asyncio.Event().wait()  # as if a firewall dropped all packets
         return await connect(factory, address, port)
 
-    monkeypatch.setattr(loop, "getaddrinfo", resolve)
+    resolve_to(monkeypatch, "::1", "127.0.0.1")
     monkeypatch.setattr(loop, "create_connection", connect_without_ipv6)
     network = network_of(*[(name, scripted.port) for name in ("a", "b", "c")], timeout_ms=1500)
     await network.start()

@@ -90,6 +90,9 @@ class SlowNetwork:
     def watch(self, *_):
         return contextlib.nullcontext()
 
+    async def has_moved(self, _) -> bool:
+        return False
+
     def now_ms(self) -> int:
         return self.time_ms
 
