@@ -105,6 +105,7 @@ nav:
   - Run:
       - Production:
           - Set up and back up: production.md
+          - Network faults: network.md
           - Security: security.md
       - Operations:
           - Routine work: operations.md

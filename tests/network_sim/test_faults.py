@@ -1,0 +1,158 @@
+"""Each fault of docs/network.md, with the pause that the page states."""
+
+import asyncio
+
+import pytest
+
+from minikafka import AdminClient, Consumer, KafkaTimeout, NewTopic, Producer
+from minikafka.broker.raft.link import ControllerUnavailable
+from minikafka.client.network.network import IDLE_S
+from minikafka.protocol.control import WhoVotes
+from minikafka.tasks import Queue
+from minikafka.tasks.sending import Sender
+
+from ..sim.names import ONE_DEAD_S
+from ..support.parts import parts_of
+from . import faults
+from .world import NetworkWorld
+
+THIN_BYTES_PER_S = 250_000
+
+
+def played(story):
+    """Make a test of a story."""
+
+    def test():
+        assert NetworkWorld().play(story) == []
+
+    return test
+
+
+@pytest.mark.long_except("*-follower", "move*", "hiccups*")
+@pytest.mark.parametrize("role", ["follower", "controller"])
+@pytest.mark.parametrize("fault", faults.FAULTS)
+def test_clients_keep_working(fault, role):
+    async def story(world):
+        await world.start_traffic()
+        controller = world.controller
+        await fault(world, controller if role == "controller" else world.others(controller)[0])
+
+    assert NetworkWorld().play(story) == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(1, 21))
+def test_random_faults(seed):
+    assert NetworkWorld(seed).play(faults.random_story) == []
+
+
+def test_a_new_cluster_forms_although_a_name_server_is_dead():
+    async def story(world):
+        assert world.loop.now_s < 2 * ONE_DEAD_S
+        await world.start_traffic()
+
+    world = NetworkWorld()
+    world.names.delay_s = ONE_DEAD_S
+    assert world.play(story) == []
+
+
+@played
+async def test_a_client_reaches_brokers_that_it_first_needs_without_name_servers(world):
+    async with Producer(bootstrap_servers="node-1:9092") as producer:
+        await asyncio.sleep(2)
+        world.names.are_dead = True
+        options = {"bootstrap_servers": "node-1:9092", "connector": producer.connector}
+        async with asyncio.timeout(2), AdminClient(**options) as admin:
+            await admin.create_topics([NewTopic("orders", 3, 3)])
+            for partition in range(3):
+                await producer.send_and_wait("orders", b"pears", partition=partition)
+
+
+@played
+async def test_a_remembered_address_of_another_broker_is_left_when_the_answer_comes(world):
+    async with Producer(bootstrap_servers=world.bootstrap) as producer:
+        await asyncio.sleep(2)
+        world.names.delay_s = ONE_DEAD_S
+        world.names.addresses["node-1"] = [world.machine(2).host]
+        moved, kept = [await producer.connector.connect(e, 9092) for e in ("node-1", "node-3")]
+        await asyncio.sleep(ONE_DEAD_S)
+        assert (moved.is_closed, kept.is_closed) == (True, False)
+
+
+@played
+async def test_a_dead_bootstrap_host_hardly_delays_a_start(world):
+    world.names.addresses["kafka"] = [each.host for each in world.machines]
+    world.machine(1).lose_power()
+    await asyncio.sleep(10)
+    for servers in ["kafka:9092", *[world.bootstrap] * 10]:
+        async with asyncio.timeout(1), AdminClient(bootstrap_servers=servers) as admin:
+            assert len((await admin.describe_cluster()).brokers) == 2
+
+
+@played
+async def test_a_change_reaches_a_controller_that_has_moved(world):
+    first = world.controller
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        await admin.create_topics([NewTopic("before", 1, 3)])
+        await asyncio.sleep(IDLE_S)
+        first.lose_power()
+        world.move(first)
+        await world.heal()
+        async with asyncio.timeout(1):
+            await admin.create_topics([NewTopic("after", 1, 3)])
+
+
+@played
+async def test_a_request_to_a_silent_controller_ends_with_the_next_election(world):
+    first = world.controller
+    asking = world.others(first)[0]
+    controller = parts_of(asking.node).controller
+    await asking.process.create_task(controller.send_request(WhoVotes(), 30_000))
+    first.lose_power()
+    with pytest.raises(ControllerUnavailable):
+        async with asyncio.timeout(5):
+            await asking.process.create_task(controller.send_request(WhoVotes(), 30_000))
+
+
+@played
+async def test_a_consumer_and_a_follower_read_a_backlog_over_thin_links(world):
+    options, behind = {"bootstrap_servers": world.bootstrap}, world.machine(3)
+    async with AdminClient(**options) as admin, Producer(**options) as producer:
+        replicas = {each: [1, 2, 3] for each in range(10)}
+        await admin.create_topics([NewTopic("orders", replica_assignments=replicas)])
+        await world.shut_down(behind)
+        for partition in replicas:
+            await producer.send_and_wait("orders", bytes(900_000), partition=partition)
+    world.change(world.client_links() + world.node_links(behind), bytes_per_s=THIN_BYTES_PER_S)
+    behind.start()
+    consumer = Consumer("orders", **options, auto_offset_reset="earliest")
+    async with asyncio.timeout(45), consumer:
+        assert {(await consumer.getone()).partition for _ in replicas} == set(replicas)
+        await world.heal()
+
+
+@played
+async def test_a_node_copies_a_large_change_of_the_metadata_over_a_thin_link(world):
+    distant = world.others(world.controller)[0]
+    controller = parts_of(distant.node).controller
+    world.change(world.node_links(distant), bytes_per_s=THIN_BYTES_PER_S / 20)
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        await admin.create_topics([NewTopic(f"{each:0200}", 1, 1) for each in range(100)])
+
+    def has_copied():
+        assert controller.has_leader
+        return len(controller.image.topics) == 100
+
+    await world.until(has_copied)
+
+
+@played
+async def test_an_enqueue_that_a_failover_outlasts_names_its_option(world):
+    queue = Queue("mail", bootstrap_servers=world.bootstrap)
+    task, sender = queue.task(name="work")(print), Sender(queue.cluster, queue.topic, 5)
+    await sender.send([task.job()])
+    world.others(world.controller)[0].lose_power()
+    async with asyncio.timeout(5.1):
+        errors = await sender.send_each([task.job(), task.job()])
+    found = [(type(each), str(each).count("enqueue_timeout_s=15")) for each in errors]
+    assert found == [(KafkaTimeout, 1)] * 2
