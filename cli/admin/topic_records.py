@@ -6,6 +6,7 @@ import click
 
 from ...client.admin import AdminClient
 from ...client.network.requests import LATEST
+from ...protocol.errors import PolicyViolation
 from ...protocol.topic_partition import TopicPartition
 from ...tasks.formats.names import belongs_to_queue, is_delay_name
 from .. import command
@@ -78,6 +79,8 @@ async def _delete(
                 f"{each.topic}-{each.partition} ends at offset {end.offset}, so nothing was "
                 "deleted: use a lower offset or end, or choose partitions with --partition"
             )
-    return await admin.delete_records(
-        {each: end.offset if offset is None else offset for each, end in ends.items()}
-    )
+    offsets = {each: end.offset if offset is None else offset for each, end in ends.items()}
+    try:
+        return await admin.delete_records(offsets)
+    except PolicyViolation as error:
+        raise Failure(f"{error}: the topic's cleanup.policy must include delete") from error

@@ -44,3 +44,9 @@ def test_an_internal_topic_is_refused(on_broker):
     on_broker("group", "describe", "any")  # The search for its coordinator creates the topic.
     outcome = on_broker("topic", "delete-records", "__consumer_offsets", "--before", "end")
     assert (outcome.status, "internal" in outcome.err) == (1, True)
+
+
+def test_the_error_for_a_compacted_topic_names_its_option(on_broker):
+    on_broker("topic", "create", "only-compacted", "-c", "cleanup.policy=compact")
+    outcome = on_broker("topic", "delete-records", "only-compacted", "--before", "end")
+    assert (outcome.status, "cleanup.policy" in outcome.err) == (1, True)
