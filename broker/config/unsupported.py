@@ -37,6 +37,7 @@ _REASONS: Final = (
     (r"(kafka\.)?metrics?\..*", "use metrics, for Prometheus"),
     (r"telemetry\..*", "client telemetry is not supported"),
     (r"log\.cleaner\.io\.max\..*", "compaction has no rate limit"),
+    (r"socket\.(send|receive)\.buffer\.bytes", "the operating system sizes the buffers of sockets"),
     (r"cordoned\.log\.dirs", "a node has one data directory"),
 )
 """Pairs of a regular expression for the whole name of an option, and the reason; the first match

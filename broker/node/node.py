@@ -165,7 +165,7 @@ def _check_options(config: BrokerConfig) -> None:
     check_cluster_options(config)
     check_membership(config)
     check_exposure(config)
-    # Last, and on one line: Kafka's own server.properties has five, which would hide a refusal.
+    # Last, and on one line: Kafka's own server.properties has several, which would hide a refusal.
     if unused := "; ".join(warn_of_no_effect(BrokerConfig, config.texts_set(), config.flush)):
         log.warning("%s", unused)
 

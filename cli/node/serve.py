@@ -181,6 +181,10 @@ def serve(
     warnings: list[str] = []
     config = build_config(command_line, os.environ, file, warnings.append)
     set_up_logging(config.log_format, config.log_level)
+    if config.listeners and not config.insecure_listen:
+        from .serve_advice import refuse_open_listeners
+
+        refuse_open_listeners(config)  # Before the warnings, which would hide its message.
     for warning in warnings:
         logging.getLogger("minikafka.node").warning("%s", warning)
     with _without_collections():  # Not at the top: a wrong option is reported sooner.

@@ -9,7 +9,7 @@ import itertools
 import logging
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -25,6 +25,7 @@ from ...broker.node.data_dir import CannotLock, data_dir_of
 from ...broker.node.ports import CannotListen
 from ...broker.raft.link import WrongPeer
 from ...broker.raft.peers import CannotJoinCluster, ForeignDirectory
+from ...broker.security.exposure import check_exposure
 from ...hosting.system.terminal import shell_join
 from ...testing.layout import MAX_VOTERS, membership, node_directory
 from ...testing.ports import why_unavailable
@@ -104,11 +105,28 @@ def with_remedy(error: Exception, config: BrokerConfig) -> str:
     """Return the message of a refused start, with a command that works if there is one."""
     if not _has_nodes_option():
         with suppress(ConfigError, Failure, OSError):  # The first error is the one to report.
-            if isinstance(error, ConfigError) and (message := _for_open_listeners(config)):
-                return message
             if remedy := _remedy(error, config):
                 return f"{error}. {remedy}"
     return str(error)
+
+
+def refuse_open_listeners(config: BrokerConfig) -> None:
+    """Raise click.UsageError if a local node would be refused for listeners without a host.
+
+    For a node without --insecure-listen. Kafka's own server.properties has such listeners, and the
+    node's own error would ask for a cluster secret.
+    """
+    local = replace(config, listeners=_EVERY_INTERFACE.sub("://localhost:", config.listeners))
+    with suppress(ConfigError):  # The node reports all other mistakes.
+        is_intended = config.secure or addresses.secure_listeners(config)
+        if local.listeners == config.listeners or is_intended or not _is_local(local):
+            return
+        if _fails(check_exposure, config):
+            raise click.UsageError(
+                "these listeners would let other machines read and write without a password, "
+                "which needs --insecure-listen. To serve only this machine, run "
+                + command_with(listeners=local.listeners)
+            )
 
 
 def _has_nodes_option() -> bool:
@@ -128,27 +146,14 @@ def _is_plain(config: BrokerConfig) -> bool:
     return not is_tied and _is_local(config)
 
 
-def _for_open_listeners(config: BrokerConfig) -> str:
-    """Return the message for listeners without a host, as in Kafka's own server.properties."""
-    local = replace(config, listeners=_EVERY_INTERFACE.sub("://localhost:", config.listeners))
-    is_intended = config.insecure_listen or config.secure or addresses.secure_listeners(config)
-    if local.listeners == config.listeners or is_intended or not _is_local(local):
-        return ""
-    addresses.check_cluster_options(local)
-    return (
-        "these listeners would let other machines read and write without a password, which needs "
-        "--insecure-listen. To serve only this machine, run "
-        + command_with(listeners=local.listeners)
-    )
-
-
 def _remedy(error: Exception, config: BrokerConfig) -> str:
     try:
         _ = config.voter_addresses, config.join_addresses
     except ConfigError:
         return NEW_CLUSTER  # Nobody can tell what the user meant.
     cause, directory = error.__cause__, Path(data_dir_of(config))
-    if not _is_plain(config) or not (isinstance(cause, _CORRECTABLE) or _is_invalid(config)):
+    is_invalid = _fails(addresses.check_cluster_options, config)
+    if not _is_plain(config) or not (is_invalid or isinstance(cause, _CORRECTABLE)):
         return ""
     stored = stored_voters(directory)
     if isinstance(cause, ForeignDirectory) and stored - {config.node_id}:
@@ -179,9 +184,9 @@ def _remedy(error: Exception, config: BrokerConfig) -> str:
     return f"To start {how}, run {command_with(**changes)}" if changes else ""
 
 
-def _is_invalid(config: BrokerConfig) -> bool:
+def _fails(check: Callable[[BrokerConfig], None], config: BrokerConfig) -> bool:
     try:
-        addresses.check_cluster_options(config)
+        check(config)
     except ConfigError:
         return True
     return False

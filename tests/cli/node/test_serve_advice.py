@@ -122,6 +122,7 @@ def test_listeners_without_a_host_get_one_message(terminal, minikafka, remedies,
         controller.listener.names=CONTROLLER
         listeners=PLAINTEXT://:{port},CONTROLLER://:{port + 1}
         advertised.listeners=PLAINTEXT://localhost:{port}
+        socket.send.buffer.bytes=102400
         num.io.threads=8
         num.network.threads=3"""
     )
