@@ -2,6 +2,7 @@
 
 start              starts the node with the variables of Apache Kafka's image
 health             checks that it responds
+volume             chooses a data directory that outlives the container
 security           the variables that name files for TLS and SASL
 bitnami            the variables and the volume of Bitnami's image
 zookeeper          the defaults on which files with ZooKeeper rely

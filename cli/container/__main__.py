@@ -23,8 +23,18 @@ def run() -> int:
     signal.signal(signal.SIGTERM, lambda _number, _frame: os._exit(0))
     from pathlib import Path
 
+    from ..failure import WRONG_USAGE
     from .start import start
 
+    for each in variables:
+        if each.startswith("-") or "=" not in each:
+            print(
+                f"minikafka: {each.partition('=')[0]!r} has no effect in the container: set a "
+                "variable instead, such as KAFKA_LOG_DIRS=PATH for the data directory",
+                file=sys.stderr,
+            )
+        if "=" not in each:  # With --option=value, earlier releases have started too.
+            return WRONG_USAGE
     return start(Path(root), {**os.environ, **dict(each.split("=", 1) for each in variables)})
 
 

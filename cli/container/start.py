@@ -15,6 +15,7 @@ container listens on port 9092 and advertises it as localhost:9092, which is rig
 When the node is ready, the container also logs the lines for which testcontainers waits.
 """
 
+import logging
 import os
 import re
 import socket
@@ -24,23 +25,23 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+import click
+
 from ...broker.config import addresses
 from ...broker.config.broker import BrokerConfig, split_list
 from ...broker.config.options import ConfigError
 from ...broker.node import node, node_process
-from ...broker.node.kafka_directory import refuse_kafka_directory
-from ...broker.raft.peers import ForeignDirectory
 from ...transport.properties import read_properties
 from ...transport.text_encoding import decode
-from ..failure import WRONG_USAGE
+from ..failure import FAILED, WRONG_USAGE
 from ..main import run
 from ..node.kafka_properties import QUORUM_PROPERTIES, needs_zookeeper, refuse_ignored_security
-from . import bitnami, health, zookeeper
+from ..node.node_options import build_config
+from . import bitnami, health, volume, zookeeper
 from .security import with_secrets
 
 PROPERTIES: Final = "opt/kafka/config/server.properties"
 MOUNTED_PROPERTIES: Final = "mnt/shared/config/server.properties"
-DEFAULT_DATA_PARENT: Final = "minikafka-data"
 PREFIX: Final = "KAFKA_"
 REGISTRY_VARIABLE: Final = "SCHEMA_REGISTRY_LISTEN"
 NO_PROPERTIES: Final = re.compile(
@@ -108,7 +109,7 @@ def properties_of(root: Path, environment: Mapping[str, str]) -> dict[str, str]:
         for name in bitnami.PROPERTY_FILES:  # They may have settings for security too.
             if os.path.exists(root / name):
                 raise ConfigError(f"/{name} is not read: mount it as /{MOUNTED_PROPERTIES} instead")
-    if not _has_data_dir(properties, environment) and bitnami.has_volume(root):
+    if not _has_data_dir(root, properties, environment) and bitnami.has_volume(root):
         if (reason := bitnami.why_unusable(root)) is None:
             properties["log.dirs"] = str(root / bitnami.DATA_DIR)
         elif is_for_other_image:
@@ -118,31 +119,54 @@ def properties_of(root: Path, environment: Mapping[str, str]) -> dict[str, str]:
     return with_listeners(properties)
 
 
-def _has_data_dir(properties: Mapping[str, str], environment: Mapping[str, str]) -> bool:
+def _has_data_dir(
+    root: Path, properties: Mapping[str, str], environment: Mapping[str, str]
+) -> bool:
     """Return whether an option names a data directory, or the default one is already in use."""
     names = "log.dirs", "log.dir", "data.dir"
     is_named = any(map(properties.get, names)) or "MINIKAFKA_DATA_DIR" in environment
-    return is_named or os.path.exists(DEFAULT_DATA_PARENT)
+    return is_named or volume.has_default_data(root)
 
 
 def start(root: Path, environment: Mapping[str, str]) -> int:
     """Write the properties, run the node until a signal stops it, and return the exit status."""
     try:
-        file = _write_properties(root, properties_of(root, environment))
-    except ConfigError as error:
+        file, warnings = _configure(root, properties_of(root, environment))
+    except (ConfigError, volume.UnusableVolume) as error:
         print(f"minikafka: {error}", file=sys.stderr)
-        return WRONG_USAGE
+        return WRONG_USAGE if isinstance(error, ConfigError) else FAILED
 
     def run_checked_node(config: BrokerConfig, on_ready: node_process.OnReady | None = None) -> int:
         try:
             file.with_name(health.TARGET_FILE).write_text(_health_target(config), encoding="utf-8")
         except OSError as error:
             raise node.NodeError(f"cannot write to {file.parent}: {error.strerror}") from error
-        return run_node(config, on_ready)
+        for warning in warnings:
+            logging.getLogger("minikafka.node").warning("%s", warning)
+        return node_process.run(config, on_ready, ContainerNode)
 
     address = environment.get(REGISTRY_VARIABLE)
     options = ["--config", str(file), *([f"--registry={address}"] if address else [])]
     return run(["serve", "--insecure-listen", *options], run_checked_node)
+
+
+def _configure(root: Path, properties: Mapping[str, str]) -> tuple[Path, list[str]]:
+    """Write the properties with the data directory; return the file, and warnings about the data.
+
+    Raises ConfigError and UnusableVolume.
+    """
+    file = _write_properties(root, properties)
+    try:
+        # The directory depends on the node's id, which has several sources.
+        config = build_config({}, os.environ, str(file), warn=lambda _: None)
+    except click.UsageError:
+        return file, []  # `serve` reports it, as it does the ignored properties.
+    data_dir, warnings = volume.place_data(root, config)
+    if data_dir != config.data_dir:
+        os.environ.pop("MINIKAFKA_DATA_DIR", None)  # An empty value would override the file.
+        others = {name: value for name, value in properties.items() if name != "data.dir"}
+        file = _write_properties(root, others | {"log.dirs": data_dir})
+    return file, warnings
 
 
 def _read_mounted(file: Path) -> dict[str, str]:
@@ -178,17 +202,6 @@ def _write_properties(root: Path, properties: Mapping[str, str]) -> Path:
 
 def _escape(value: str) -> str:
     return value.replace("\\", "\\\\").replace("\n", "\\n")
-
-
-def run_node(config: BrokerConfig, on_ready: node_process.OnReady | None = None) -> int:
-    """Run a node that also prints `READY_LINES`; raises NodeError for a volume of Kafka."""
-    # The default data directory is below the volume, where Kafka allows no foreign directory.
-    if not config.data_dir and not os.path.exists(DEFAULT_DATA_PARENT):
-        try:
-            refuse_kafka_directory(".")
-        except ForeignDirectory as error:
-            raise node.NodeError(f"volume {os.getcwd()}: {error}") from error
-    return node_process.run(config, on_ready, ContainerNode)
 
 
 def _health_target(config: BrokerConfig) -> str:

@@ -176,6 +176,14 @@ def test_scripts_run_by_a_relative_path(directory: str, command: str, status: in
     assert subprocess.run(command.split(), cwd=image / directory).returncode == status
 
 
+def test_the_tools_run_from_usr_bin(image: Path) -> None:
+    [link] = re.findall(r"^RUN (ln .*)", (ROOT / "Containerfile").read_text(), re.MULTILINE)
+    (image / "usr/bin").mkdir(parents=True)
+    subprocess.run(["sh", "-c", link.replace(" /", f" {image}/")], check=True)
+    for name, argument in ("kafka-storage", "random-uuid"), ("minikafka", "--version"):
+        assert subprocess.check_output([image / "usr/bin" / name, argument])
+
+
 def test_sigterm_stops_the_first_process_cleanly(image: Path, tmp_path: Path) -> None:
     run, healthy = image / "etc/kafka/docker/run", image / "etc/kafka/docker/healthy"
     reserved = ReservedPorts(1)

@@ -4,25 +4,20 @@ import os
 import socket
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-from minikafka.broker.config.broker import BrokerConfig
-from minikafka.broker.node import node, node_process
 from minikafka.cli.container import health
 from minikafka.cli.container.start import (
     MOUNTED_PROPERTIES,
     PROPERTIES,
     read_variables,
-    run_node,
     start,
     with_listeners,
 )
 from minikafka.testing.ports import ReservedPorts
 
 from ...support.container import Container
-from ...support.kafka_files import JAVA_COMMENT
 
 
 def test_an_underscore_is_a_dot_as_in_kafkas_image() -> None:
@@ -78,19 +73,6 @@ def test_bitnamis_variables_set_ordinary_options() -> None:
     }
     expected = {"num.partitions": "3", "log.retention.hours": "1", "node.id": "4"}
     assert read_variables(environment) == expected
-
-
-def test_no_data_directory_is_created_in_a_volume_of_kafka(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(node_process, "run", lambda *arguments: 0)
-    (tmp_path / "meta.properties").write_text(JAVA_COMMENT)
-    (tmp_path / "orders-0").mkdir()
-    (tmp_path / "orders-0" / f"{0:020}.log").write_bytes(b"records")
-    with pytest.raises(node.NodeError):
-        run_node(BrokerConfig())
-    assert run_node(BrokerConfig(data_dir="/elsewhere")) == 0
-    (tmp_path / "minikafka-data").mkdir()  # An earlier release has put its data there.
-    assert run_node(BrokerConfig()) == 0
 
 
 @pytest.mark.slow
