@@ -5,6 +5,7 @@ import shutil
 import threading
 from contextlib import closing
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
@@ -12,7 +13,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 from minikafka.broker.log.deletion import delete_logs
 from minikafka.broker.log.files import Files, StorageError
 from minikafka.client.admin import NewTopic
-from minikafka.hosting.system.files import HAS_DEVICE_NAMES
+from minikafka.hosting.system.files import HAS_DEVICE_NAMES, rmdir
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataRequestTopic
 from minikafka.protocol.errors import ErrorCode
 from minikafka.sync import AdminClient
@@ -36,6 +37,15 @@ OPTIONS = ["-c", "log.retention.check.interval.ms=200", "-c", "log.cleaner.backo
 def data_dir(tmp_path: Path) -> Path:
     (path := tmp_path / "내 문서 data").mkdir()
     return path
+
+
+@pytest.mark.skipif(os.name != "nt", reason="needs Windows")
+def test_a_read_only_directory_is_removed(data_dir, monkeypatch):
+    data_dir.chmod(0o555)
+    monkeypatch.setattr(os, "chmod", chmod := Mock(wraps=os.chmod))
+    rmdir(str(data_dir))
+    assert not data_dir.exists()
+    assert chmod.call_args.args[1] & 0o200  # Wine ignores the mark, so check that it was cleared.
 
 
 @pytest.mark.parametrize("topic", ["orders", "aux.events", "x" * 249], ids=lambda name: name[:10])

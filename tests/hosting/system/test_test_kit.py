@@ -2,6 +2,7 @@
 
 import os
 import sys
+from contextlib import chdir
 
 import pytest
 
@@ -75,3 +76,21 @@ def test_no_directory_remains_after_a_killed_run_and_a_normal_one(tmp_path):
 def test_the_fixtures_run_a_schedule_and_a_cluster(tmp_path):
     output = run_pytest(tmp_path, USER_TESTS)
     assert "2 passed in" in output, output
+
+
+def test_a_broker_is_restored_and_reset_while_another_program_holds_its_files(tmp_path):
+    with Broker(data_dir=tmp_path) as broker:
+        broker.produce("orders", b"saved")
+        saved = broker.snapshot()
+        with chdir(tmp_path / "orders-0"):  # Windows does not remove a working directory.
+            broker.produce("orders", b"later")
+            broker.restore(saved)
+        assert [each.value for each in broker.records("orders")] == [b"saved"]
+        with chdir(tmp_path / "snapshots" / saved.id / "orders-0"):
+            broker.delete_snapshot(saved)
+        with pytest.raises(ValueError, match=saved.id):
+            broker.restore(saved)
+        with (tmp_path / "orders-0/partition.metadata").open("rb"):  # Nor does it move this file.
+            broker.reset()
+        broker.produce("orders", b"new")
+        assert [each.value for each in broker.records("orders")] == [b"new"]
