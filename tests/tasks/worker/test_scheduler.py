@@ -148,7 +148,7 @@ def test_no_tick_falls_into_a_test_by_chance(name, shared_broker, before_tick_s)
     assert counts == [0, 1, 0]
 
 
-@pytest.mark.parametrize("weekday", variants(range(7), 3))
+@pytest.mark.parametrize("weekday", variants(range(7), 4))
 def test_a_week_has_five_ticks_on_workdays_and_none_from_the_future(name, shared_broker, weekday):
     queue, clock, ticks = Queue(name, partitions=1), shared_broker.clock, []
     queue.task(lambda: ticks.append(current_job().run_after), name="a").schedule(cron="0 6 * * 1-5")
@@ -160,9 +160,7 @@ def test_a_week_has_five_ticks_on_workdays_and_none_from_the_future(name, shared
             queues.run(queue)
             assert ticks[-1].timestamp() <= time.time() + clock.ahead_s
     assert ticks == sorted(set(ticks))
-    # If the first advance ends in a weekend, it sends Friday's tick, and Thursday's is left out.
-    expected = [0, 1, 2, 4, 4] if weekday in (4, 5) else [0, 1, 2, 3, 4]
-    assert sorted(each.weekday() for each in ticks) == expected
+    assert sorted(each.weekday() for each in ticks) == [0, 1, 2, 3, 4]
 
 
 def test_ticks_and_delays_follow_a_test_that_travels_to_the_past(name, broker):
