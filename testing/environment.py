@@ -3,12 +3,16 @@
 import contextlib
 import os
 import tempfile
+from collections import Counter
 from collections.abc import Generator, Mapping
 from typing import Final
 
 from ..client.options.config_file import BOOTSTRAP_VARIABLE, VARIABLE
 
 ADDRESS_VARIABLES: Final = ("KAFKA_BOOTSTRAP_SERVERS", "BOOTSTRAP_SERVERS", BOOTSTRAP_VARIABLE)
+
+_open_blocks: Final = Counter[tuple[str, str]]()
+"""For each name and value that `set_variables` has set, how many of its blocks are still open."""
 
 
 @contextlib.contextmanager
@@ -30,13 +34,30 @@ def set_variables(inner: Mapping[str, str]) -> Generator[None]:
     """In a `with` block, give environment variables these values."""
     outer = {name: os.environ[name] for name in inner if name in os.environ}
     os.environ.update(inner)
+    _open_blocks.update(inner.items())
     try:
         yield
     finally:
+        _open_blocks.subtract(inner.items())
         for name, value in inner.items():
-            if os.environ.get(name) != value:
-                continue  # Another fixture has restored it already, as `monkeypatch` does.
-            if name in outer:
-                os.environ[name] = outer[name]
-            else:
-                del os.environ[name]
+            _restore(name, value, outer)
+
+
+def remove_leftovers(before: Mapping[str, str]) -> None:
+    """Restore the variables that still have a value from a block that has ended.
+
+    If `monkeypatch` changes a variable inside a block and ends after it, it puts the block's value
+    back. `before` is the environment at the start of the test.
+    """
+    for name, value in [each for each, count in _open_blocks.items() if not count]:
+        del _open_blocks[name, value]
+        _restore(name, value, before)
+
+
+def _restore(name: str, value: str, outer: Mapping[str, str]) -> None:
+    if os.environ.get(name) != value:
+        return  # Another fixture has restored it already, as `monkeypatch` does.
+    if name in outer:
+        os.environ[name] = outer[name]
+    else:
+        del os.environ[name]

@@ -10,6 +10,7 @@ imports the rest of the package only when a test uses a fixture.
 
 import os
 import re
+import sys
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any, Final, NoReturn
@@ -142,6 +143,15 @@ def kafka_session_cluster(
         kafka = nullcontext(_external_kafka)
     with kafka as cluster, _address_in_variables(cluster, pytestconfig):
         yield cluster
+
+
+@pytest.fixture(autouse=True)
+def _minikafka_variables() -> Iterator[None]:
+    """Keeps a broker's address from later tests; it ends after the test's other fixtures."""
+    before = dict(os.environ)
+    yield
+    if environment := sys.modules.get(f"{__package__}.environment"):
+        environment.remove_leftovers(before)
 
 
 @pytest.fixture(scope="session")

@@ -2,7 +2,6 @@
 
 import gc
 import logging
-import os
 import signal
 import sys
 import warnings
@@ -14,11 +13,9 @@ from hypothesis import settings
 
 from minikafka import NewTopic
 from minikafka.client.network import retry_log
-from minikafka.client.options.config_file import VARIABLE
 from minikafka.hosting.system.sockets import new_loop, new_node_loop, raise_descriptor_limit
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
-from minikafka.testing.environment import ADDRESS_VARIABLES
 from minikafka.testing.ports import HOST, ReservedPorts
 
 from .support import effort, tiers
@@ -113,18 +110,6 @@ def default_log_levels() -> None:
     for name, level in DEFAULT_LEVELS.items():
         if (logger := logging.getLogger(name)).level != level:  # Setting one visits all loggers.
             logger.setLevel(level)
-
-
-@pytest.fixture(autouse=True)
-def restored_cluster_variables() -> Iterator[None]:
-    """Keep a test's cluster from later tests, even if two fixtures undo it in the wrong order."""
-    before = {name: os.environ.get(name) for name in (*ADDRESS_VARIABLES, VARIABLE)}
-    yield
-    for name, value in before.items():
-        if value is None:
-            os.environ.pop(name, None)
-        else:
-            os.environ[name] = value
 
 
 @pytest.fixture

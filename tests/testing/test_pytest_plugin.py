@@ -41,6 +41,38 @@ def test_broker(kafka_broker, kafka_registry):
     assert "3 passed" in run_pytest(tmp_path, program, *(f"-ominikafka_{s}" for s in settings))
 
 
+def test_monkeypatch_leaves_no_address_for_later_tests(tmp_path: Path):
+    program = """
+import os
+import pytest
+from minikafka.testing import Queues
+
+UNSET, SET = "KAFKA_BOOTSTRAP_SERVERS", "BOOTSTRAP_SERVERS"
+os.environ.pop(UNSET, None)
+os.environ[SET] = "original"
+
+@pytest.fixture
+def own_queues(kafka_broker):
+    with Queues(kafka_broker):
+        yield
+
+@pytest.mark.parametrize("fixture", ["kafka_queues", "own_queues"])
+@pytest.mark.parametrize("is_same", [True, False])
+def test_patch(monkeypatch, request, fixture, is_same):
+    assert (os.environ.get(UNSET), os.environ[SET]) == (None, "original")
+    request.getfixturevalue(fixture)
+    for name in UNSET, SET:
+        monkeypatch.setenv(name, os.environ[name] if is_same else "other")
+    os.environ["OF_THE_USER"] = "stays"
+
+def test_afterwards(kafka_session_broker):
+    assert (os.environ.get(UNSET), os.environ[SET]) == (None, "original")
+    assert os.environ["OF_THE_USER"] == "stays"
+    assert os.environ["OF_THE_SESSION"] == kafka_session_broker.bootstrap_servers
+"""
+    assert "5 passed" in run_pytest(tmp_path, program, "-ominikafka_env=OF_THE_SESSION")
+
+
 @pytest.mark.long
 def test_the_fixtures_can_be_imported_without_the_plugin(tmp_path: Path):
     program = """
