@@ -31,8 +31,8 @@ from ..tasks.progress import first_unmoved
 from .groups import Groups
 from .options import retention
 from .progress import COPY_GROUP, progress_in
-from .records import POLL_RECORDS, source_ids
-from .run import CopyFailed, Run, Side
+from .records import source_ids
+from .run import POLL_RECORDS, CopyFailed, Run, Side
 from .transactions import describe_held_back, held_back
 
 Ranges = Mapping[TopicPartition, range]
@@ -149,8 +149,12 @@ async def _check_kept(run: Run, topic: str) -> None:
 
 
 async def _since(side: Side, names: Collection[TopicPartition], time_ms: float) -> Ranges:
-    """Return the offsets from the first record at or after a time, which may be minus infinity."""
-    firsts = await side.offsets_at(names, int(time_ms) if time_ms > 0 else EARLIEST)
+    """Return the offsets after the records that precede a time, which may be minus infinity."""
+    firsts = await side.offsets_at(names, EARLIEST)
+    if time_ms > 0:
+        # The offsets before the oldest record have not expired: compaction has emptied them.
+        oldest, recent = await side.offsets_at(names, 0), await side.offsets_at(names, int(time_ms))
+        firsts |= {name: offset for name, offset in recent.items() if offset != oldest[name]}
     ends = await side.offsets_at(names, LATEST)
     return {e: range(ends[e] if firsts[e] == NO_OFFSET else firsts[e], ends[e]) for e in names}
 

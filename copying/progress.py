@@ -3,6 +3,11 @@
 The progress is stored at the destination, as committed offsets of COPY_GROUP. Their metadata has
 the cluster id, the topic id and the offset of the source. An interrupted copy resumes there, and a
 second copy adds the records written since the first.
+
+A commit also says how far the source is *checked*: below that offset, no deletion has gone
+unnoticed. It can be beyond the last copied record, because markers and aborted records have offsets
+too. Older versions reject any other metadata, so the distance is stored in the commit's otherwise
+unused leader epoch. They store -1 there, which means that nothing is checked.
 """
 
 from collections.abc import Iterable
@@ -11,6 +16,7 @@ from typing import Final, NamedTuple
 from ..client.record import OffsetAndMetadata
 
 COPY_GROUP: Final = "minikafka-copy"
+MAX_EPOCH: Final = 2**31 - 1
 
 
 class CopyProgress(NamedTuple):
@@ -19,9 +25,14 @@ class CopyProgress(NamedTuple):
     source: int
     destination: int
 
-    def as_commit(self, source_id: str) -> OffsetAndMetadata:
+    def as_commit(self, source_id: str, checked: int) -> OffsetAndMetadata:
         """Return the commit that stores this progress; `source_id` is "CLUSTER_ID/TOPIC_ID"."""
-        return OffsetAndMetadata(self.destination, f"{source_id} {self.source}")
+        distance = min(max(checked - self.source, -1), MAX_EPOCH)
+        return OffsetAndMetadata(self.destination, f"{source_id} {self.source}", distance)
+
+    def checked_in(self, commit: OffsetAndMetadata) -> int:
+        """Return how far the source is checked, given the commit that stores this progress."""
+        return self.source + commit.leader_epoch if commit.leader_epoch >= 0 else 0
 
 
 def progress_in(commit: OffsetAndMetadata, source_id: str) -> CopyProgress | None:
@@ -46,6 +57,7 @@ class PartitionCopy:
         committed: Iterable[int],
         *,
         is_compacted: bool = False,
+        checked: int = 0,
     ) -> None:
         """`destination_end` may be larger than `saved`: an interrupted copy wrote more records."""
         self._is_compacted = is_compacted
@@ -59,6 +71,8 @@ class PartitionCopy:
         self._count_at_saved = 0
         self.progress = saved
         """The position after the last record that `is_new` has seen."""
+        self.checked = checked
+        """The source offset below which no deletion has gone unnoticed."""
 
     @property
     def has_unsaved(self) -> bool:
@@ -74,6 +88,8 @@ class PartitionCopy:
         """Count the record at this source offset, and return whether to write it."""
         self._count_before(offset)
         self._count += 1
+        if offset == self.checked:
+            self.checked += 1
         if offset < self._saved.source:
             self._count_at_saved = self._count
             return False
@@ -90,6 +106,10 @@ class PartitionCopy:
         """
         if self._is_compacted and offset < self._saved.source:
             return max(self._saved.destination - (self._saved.source - offset), 0)
+        return self.upper_bound(offset)
+
+    def upper_bound(self, offset: int) -> int:
+        """Return the translation of a committed offset, assuming that nothing was compacted."""
         count = self._count_at.get(offset, self._count)
         return max(self._saved.destination + count - self._count_at_saved, 0)
 

@@ -11,13 +11,13 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from ..client.errors import KafkaError
-from ..tasks.admin.copying import CopyResult, QueueDestination
+from ..tasks.admin.copying import DELIVERY_TIMEOUT_MS, CopyResult, QueueDestination
 from ..tasks.admin.state import QueueState
 from ..tasks.admin.stored import StoredQueue
 from .creating import warn_of_retention
 from .groups import read_groups, write_groups
 from .missing import check_groups
-from .run import CopyFailed, Run
+from .run import CopyFailed, Run, capped_ms
 from .transactions import describe_held_back, held_back, wait_for_transactions
 
 STATES: Final = ("waiting", "delayed", "retrying", "parked", "dead", "cancelled", "finished")
@@ -48,9 +48,11 @@ async def copy_queues(run: Run, topics: Sequence[str], show: Show) -> int:
 
 
 async def _checked(run: Run, topic: str, clients: AsyncExitStack) -> QueueDestination:
-    source = StoredQueue(topic, **run.source.client_options, request_timeout_ms=TIMEOUT_MS)
+    request_ms = capped_ms(TIMEOUT_MS, run.timeout_s)
+    delivery_ms = capped_ms(DELIVERY_TIMEOUT_MS, run.timeout_s)
+    source = StoredQueue(topic, **run.source.client_options, request_timeout_ms=request_ms)
     target = QueueDestination(
-        source, **run.destination.client_options, request_timeout_ms=TIMEOUT_MS
+        source, delivery_ms, **run.destination.client_options, request_timeout_ms=request_ms
     )
     for each in source, target:
         await clients.enter_async_context(each)

@@ -9,9 +9,10 @@ compares the last one, because the source may have deleted some of them meanwhil
 does so too: after a power failure, the source may have new records at offsets that were copied.
 """
 
+import time
 from collections import Counter
-from collections.abc import Container, Iterable, Mapping, Sequence
-from contextlib import AsyncExitStack
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import AsyncExitStack, suppress
 from functools import partial
 from itertools import groupby
 from typing import Final
@@ -25,17 +26,21 @@ from ..client.producer import Producer
 from ..client.reading import Reader
 from ..client.record import ConsumerRecord, OffsetAndMetadata
 from ..protocol.batch import BatchHeader
+from ..protocol.claims import is_task_name
 from ..protocol.compression import CompressionType, compress
-from ..protocol.errors import ErrorCode
+from ..protocol.errors import ErrorCode, UnknownTopicOrPartition
 from ..protocol.topic_partition import TopicPartition
+from ..tasks.formats.names import is_delay_name
+from .deleted_keys import has_revived_keys
 from .groups import Groups
+from .options import Options, has_policy
 from .progress import COPY_GROUP, CopyProgress, PartitionCopy, progress_in
-from .run import CopyFailed, Run, Side
+from .run import POLL_RECORDS, CopyFailed, Run, Side, content
+from .stalls import failing_if_stalled
 
 MAX_RECORD_BYTES: Final = 100 << 20
 """A limit of the client only; the limits of the destination apply."""
 POLL_MS: Final = 1000
-POLL_RECORDS: Final = 5000
 SAVE_EVERY_RECORDS: Final = 100_000
 BATCH_BYTES: Final = 256 << 10
 CODEC_REFUSED: Final = (
@@ -68,6 +73,8 @@ class RecordCopier:
         self._reader = reader
         self._compresses = compresses
         self._source_ids: dict[str, str] = {}
+        self._options: Mapping[str, Options] = {}
+        self._began_s = time.monotonic()
         self._to_read: dict[TopicPartition, range] = {}
         self._last_written: Records = {}
         """The last records of an earlier copy, until they are compared."""
@@ -81,22 +88,36 @@ class RecordCopier:
         self._last: dict[TopicPartition, Delivery] = {}
 
     async def prepare(
-        self, partitions: Sequence[TopicPartition], groups: Groups, compacted: Container[str]
+        self, partitions: Sequence[TopicPartition], groups: Groups, options: Mapping[str, Options]
     ) -> None:
-        """Find the offsets to read, up to the present last stable offsets; raises CopyFailed."""
-        destination = self._run.destination
+        """Find the offsets to read, up to the present last stable offsets; raises CopyFailed.
+
+        `options` has the options of each topic at the source.
+        """
+        destination, self._options = self._run.destination, options
+        compacted = {topic for topic, each in options.items() if has_policy(each, "compact")}
         self._source_ids = await source_ids(self._run.source, {each.topic for each in partitions})
-        starts = await self._reader.beginning_offsets(partitions)
-        ends = await self._reader.end_offsets(partitions)
+        async with failing_if_stalled(self._run.timeout_s, self._activity):
+            starts = await self._reader.beginning_offsets(partitions)
+            ends = await self._reader.end_offsets(partitions)
         written = await destination.offsets_at(partitions, LATEST)
         saved = await destination.list_group_offsets(COPY_GROUP, partitions)
+        copied_before = {name.topic for name in saved}
         for name in partitions:
             end = written[name]
-            progress = self._checked(name, saved.get(name), end) or CopyProgress(starts[name], end)
+            progress = self._resumed(name, saved.get(name), end) or CopyProgress(starts[name], end)
             if ends[name] < progress.source:
                 raise _cannot_resume(name)
+            checked = starts[name]
+            if name in saved:
+                checked = progress.checked_in(saved[name])
+                self._warn_of_gap(name, starts[name] - max(progress.source, checked))
+            elif name.topic in copied_before:  # The partition was added since.
+                self._warn_of_gap(name, starts[name])
             committed = [offsets[name].offset for offsets in groups.values() if name in offsets]
-            copy = PartitionCopy(progress, end, committed, is_compacted=name.topic in compacted)
+            copy = PartitionCopy(
+                progress, end, committed, is_compacted=name.topic in compacted, checked=checked
+            )
             self.copies[name] = copy
             self._to_read[name] = range(max(copy.start, starts[name]), ends[name])
             self._total += ends[name] - progress.source
@@ -106,9 +127,40 @@ class RecordCopier:
             for name, copy in self.copies.items()
             if copy.has_unsaved or (copy.end and name.topic not in compacted)
         }
-        self._last_written = await _last_records(destination, compared) if compared else {}
+        if compared:
+            await self._read_last_written(compared)
+        for name, copy in self.copies.items():
+            # The source has deleted some of the records to count, and nothing is left to compare.
+            is_uncountable = starts[name] > max(copy.progress.source, copy.checked)
+            if copy.has_unsaved and is_uncountable and name not in self._last_written:
+                raise _cannot_resume(name)
 
-    def _checked(
+    async def _read_last_written(self, ends: Mapping[TopicPartition, int]) -> None:
+        """Read the last record before each end offset of the destination, unless it was deleted."""
+        side = self._run.destination
+        consumer = Consumer(**side.client_options, request_timeout_ms=side.timeout_ms)
+        async with failing_if_stalled(self._run.timeout_s, consumer.positions), consumer:
+            consumer.assign(list(ends))
+            starts = await consumer.beginning_offsets(list(ends))
+            unread = {each for each, end in ends.items() if end > starts[each]}
+            for each in ends:
+                consumer.seek(each, max(ends[each] - 1, starts[each]))
+            while unread:
+                batches = await consumer.getmany(POLL_MS)
+                self._last_written |= {each: records[-1] for each, records in batches.items()}
+                unread = {each for each in unread if await consumer.position(each) < ends[each]}
+
+    def _warn_of_gap(self, name: TopicPartition, count: int) -> None:
+        """Warn if the source has deleted `count` offsets that no copy has read."""
+        # In these topics, workers delete the records that they have finished.
+        is_expected = is_delay_name(name.topic) or is_task_name(name.topic)
+        if count > 0 and not is_expected:
+            self._run.warn(
+                f"the source has deleted records of {name.topic}-{name.partition} before they were "
+                f"copied (up to {count:,}): copy more often, or raise the topic's retention"
+            )
+
+    def _resumed(
         self, name: TopicPartition, saved: OffsetAndMetadata | None, end: int
     ) -> CopyProgress | None:
         """Return the saved progress, if any; `end` is the partition's end at the destination."""
@@ -136,13 +188,9 @@ class RecordCopier:
         """Copy the records; raises CopyFailed, for example if the destination refuses one."""
         async with self._closing:  # A producer sends its last records when it is closed.
             try:
-                await self._save()  # Marks the topics at the destination as written by a copy.
-                for _, partitions in groupby(self.copies, lambda name: name.topic):
-                    await self._copy_topic(list(partitions))
-                for name in self._last_written:
-                    if self.copies[name].has_unsaved:  # The source has fewer than were written.
-                        raise _cannot_resume(name)
-                await self._save()
+                async with failing_if_stalled(self._run.timeout_s, self._activity):
+                    await self._copy_topics()
+                await self._check_deletions()
             except KafkaError as error:
                 self._in_flight.count_answered()  # Otherwise the producer logs each error.
                 message = f"the copy stopped: {error}; run the command again to resume it"
@@ -155,6 +203,48 @@ class RecordCopier:
                     raise CompressedRefused(str(first)) from error
                 raise CopyFailed(message) from error
 
+    def _activity(self) -> object:
+        """Return a value that changes whenever a record is read or acknowledged."""
+        self._in_flight.count_answered()
+        return self._reader.positions(), self._in_flight.acknowledged_count
+
+    async def _copy_topics(self) -> None:
+        await self._save()  # Marks the topics at the destination as written by a copy.
+        for topic, partitions in groupby(self.copies, lambda name: name.topic):
+            await self._copy_topic(list(partitions))
+            await self._require_same_topic(topic)
+        for name in self._last_written:
+            if self.copies[name].has_unsaved:  # The source has fewer than were written.
+                raise _cannot_resume(name)
+        await self._save()
+
+    async def _check_deletions(self) -> None:
+        """Note deleted keys that remain at the destination, and save how far all is checked."""
+        duration_ms = (time.monotonic() - self._began_s) * 1000
+        for name, copy in self.copies.items():
+            options = self._options[name.topic]
+            unchecked = range(copy.checked, self._to_read[name].stop)
+            # A first copy reads the tombstone of each value that it has read, unless it is slow.
+            may_miss = copy.end or duration_ms > int(options.get("delete.retention.ms") or 0)
+            is_at_risk = has_policy(options, "compact") and unchecked and may_miss
+            end = copy.progress.destination
+            if is_at_risk and await has_revived_keys(self._run, name, unchecked, end):
+                self._run.lacks(
+                    f"the destination still has keys of {name.topic} that the source has deleted: "
+                    "delete the topic at the destination, and copy it again. Leave less time "
+                    "between two copies than the topic's delete.retention.ms"
+                )
+            else:
+                copy.checked = unchecked.stop
+        await self._save()
+
+    async def _require_same_topic(self, topic: str) -> None:
+        """Raise CopyFailed if the source has deleted a topic, even if it has created it again."""
+        with suppress(UnknownTopicOrPartition):
+            if (await source_ids(self._run.source, [topic]))[topic] == self._source_ids[topic]:
+                return
+        raise CopyFailed(f"topic {topic} was deleted at the source during the copy")
+
     async def _copy_topic(self, partitions: list[TopicPartition]) -> None:
         reader = self._reader
         [options] = (await self._run.destination.options_of([partitions[0].topic])).values()
@@ -165,7 +255,10 @@ class RecordCopier:
         for name in partitions:
             reader.seek(name, self._to_read[name].start)
         while partitions := [name for name in partitions if not await self._stop_at_end(name)]:
-            for name, records in (await reader.getmany(POLL_MS, POLL_RECORDS)).items():
+            if not (polled := await reader.getmany(POLL_MS, POLL_RECORDS)):
+                with suppress(KafkaError):  # The copy outlasts an outage of the source.
+                    await self._require_same_topic(partitions[0].topic)
+            for name, records in polled.items():
                 usual = max(self._codecs, key=self._codecs.__getitem__, default=0)
                 for codec, some in groupby(records, partial(_codec_for, usual, limit_bytes)):
                     await self._write(await self._producer(codec), name, some)
@@ -230,7 +323,7 @@ class RecordCopier:
     def _compare_last(self, partition: TopicPartition, record: ConsumerRecord) -> None:
         """Raise CopyFailed if `record` is not the last one that an earlier copy has written."""
         written = self._last_written.pop(partition, None)
-        if written is not None and _content(written) != _content(record):
+        if written is not None and content(written) != content(record):
             raise _cannot_resume(partition)
 
     async def _settle(self) -> None:
@@ -249,28 +342,11 @@ class RecordCopier:
                     "destination: stop it, delete the topic there, and copy it again"
                 )
         saved = {
-            name: copy.progress.as_commit(self._source_ids[name.topic])
+            name: copy.progress.as_commit(self._source_ids[name.topic], copy.checked)
             for name, copy in self.copies.items()
         }
         await self._run.destination.alter_group_offsets(COPY_GROUP, saved)
         self._saved_count = self.count
-
-
-async def _last_records(side: Side, ends: Mapping[TopicPartition, int]) -> Records:
-    """Return the last record before each end offset, unless it was deleted."""
-    consumer = Consumer(**side.client_options, request_timeout_ms=side.timeout_ms)
-    found: Records = {}
-    async with consumer:
-        consumer.assign(list(ends))
-        starts = await consumer.beginning_offsets(list(ends))
-        unread = {each for each, end in ends.items() if end > starts[each]}
-        for each in ends:
-            consumer.seek(each, max(ends[each] - 1, starts[each]))
-        while unread:
-            batches = await consumer.getmany(POLL_MS)
-            found |= {each: records[-1] for each, records in batches.items()}
-            unread = {each for each in unread if await consumer.position(each) < ends[each]}
-    return found
 
 
 def _codec_for(usual: int, limit_bytes: int, record: ConsumerRecord) -> int:
@@ -278,10 +354,6 @@ def _codec_for(usual: int, limit_bytes: int, record: ConsumerRecord) -> int:
     value = record.value or b""
     grows = len(value) > limit_bytes // 2 and len(compress(usual, value)) > len(value)
     return 0 if grows else usual
-
-
-def _content(record: ConsumerRecord) -> tuple[object, ...]:
-    return record.key, record.value, record.headers, record.timestamp
 
 
 def _cannot_resume(partition: TopicPartition) -> CopyFailed:

@@ -1,20 +1,33 @@
 """What all steps of a copy share: the two clusters, and how to report to the user."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from ..client.admin import AdminClient, ConfigResource
 from ..client.administration.configs import own_values
 from ..client.administration.permissions import DENIED
 from ..client.administration.side_topics import default_configs, look_up
-from ..client.network.requests import list_offsets, retry
-from ..client.reading import Reader
+from ..client.network.requests import EARLIEST, list_offsets, retry
+from ..client.reading import Reader, read_range
+from ..client.record import ConsumerRecord
 from ..protocol.api.create_topics import BROKER_DEFAULT
 from ..protocol.topic_partition import TopicPartition
 from ..transport.connector import Connector
 from .options import Options
+
+POLL_RECORDS: Final = 5000
+
+
+def content(record: ConsumerRecord) -> tuple[object, ...]:
+    """Return the fields that a record and its copy have in common."""
+    return record.key, record.value, record.headers, record.timestamp
+
+
+def capped_ms(usual_ms: int, timeout_s: int | None) -> int:
+    """Return a time limit in ms: the usual one, or the copy's timeout if that is shorter."""
+    return usual_ms if timeout_s is None else min(usual_ms, timeout_s * 1000)
 
 
 class CopyFailed(Exception):
@@ -42,6 +55,16 @@ class Side(AdminClient):
     def reader(self) -> Reader:
         """Return a new consumer of this cluster's committed records."""
         return Reader(**self.client_options, request_timeout_ms=self.timeout_ms)
+
+    async def read(
+        self, name: TopicPartition, offsets: range
+    ) -> AsyncGenerator[list[ConsumerRecord]]:
+        """Yield the committed records that remain at these offsets; raises KafkaError."""
+        start = (await self.offsets_at([name], EARLIEST))[name]
+        kept = range(max(start, offsets.start), offsets.stop)
+        async with self.reader() as reader:
+            async for records in read_range(reader, name, kept, self.timeout_ms, POLL_RECORDS):
+                yield records
 
     async def cluster_id(self) -> str:
         """Return the id of this cluster, or "" if it has none."""
@@ -96,6 +119,8 @@ class Run:
     """Gets a label, the amount of work that is done, and the total."""
     is_final: bool = False
     """Whether this is the last run of a move, after which nothing may be missing."""
+    timeout_s: int | None = None
+    """The time without progress after which the run fails; None to wait for the source."""
     missing: list[Missing] = field(default_factory=list[Missing])
     letter_topics: set[str] = field(default_factory=set[str])
     """The topics at the source with dead letters of what was copied, for the last step to check."""

@@ -15,7 +15,6 @@ from ..protocol.acl_command import grant
 from .creating import create_topics, warn_of_retention
 from .groups import read_groups, write_groups
 from .missing import check_groups
-from .options import has_policy
 from .progress import COPY_GROUP
 from .records import CompressedRefused, RecordCopier
 from .run import Run, Side
@@ -50,11 +49,11 @@ async def _copy(run: Run, names: Sequence[str]) -> CopiedTopics:
     await create_topics(run, options)
     await wait_for_transactions(run, await run.source.offsets_at(partitions, LATEST))
     groups = await read_groups(run.source, partitions)
-    compacted = {name for name in names if has_policy(options[name], "compact")}
-    timestamp_types = {name: options[name][TIMESTAMP_TYPE] for name in names}
+    types = {name: options[name][TIMESTAMP_TYPE] for name in names}
+    to_restore = {name: each for name, each in types.items() if each != "CreateTime"}
     async with run.source.reader() as reader:
         copier = RecordCopier(run, reader)
-        await copier.prepare(partitions, groups, compacted)
+        await copier.prepare(partitions, groups, options)
         earlier_count = sum(each.end for each in copier.copies.values())
         await warn_of_retention(run, options)
         await _set_timestamp_types(run.destination, dict.fromkeys(names, "CreateTime"))
@@ -64,10 +63,11 @@ async def _copy(run: Run, names: Sequence[str]) -> CopiedTopics:
             run.say(f"continuing without compression, because of this refusal: {error}")
             reader.assign([])  # This drops its positions and pauses.
             copier = RecordCopier(run, reader, compresses=False)
-            await copier.prepare(partitions, groups, compacted)
+            await copier.prepare(partitions, groups, options)
             await copier.copy()
         finally:
-            await _set_timestamp_types(run.destination, timestamp_types)
+            if to_restore:  # A needless request would hide the error if the destination is down.
+                await _set_timestamp_types(run.destination, to_restore)
     group_count = await write_groups(run, groups, copier.copies)
     await check_groups(run, groups, await read_groups(run.source, partitions))
     count = sum(each.progress.destination for each in copier.copies.values()) - earlier_count

@@ -8,7 +8,7 @@ import click
 from ...copying.missing import report
 from ...copying.plan import make_plan
 from ...copying.queues import STATES, Contents, copy_queues
-from ...copying.run import CopyFailed, Run, Side
+from ...copying.run import CopyFailed, Run, Side, capped_ms
 from ...copying.topics import copy_topics
 from .. import command
 from ..client_config import ClientConfig, client_config_option, config_of
@@ -38,6 +38,14 @@ WIDTH: Final = 120
     help="For the last run of a move: wait for open transactions, copy delayed records too, and "
     "fail if anything is missing.",
 )
+@click.option(
+    "--timeout",
+    "timeout_s",
+    metavar="SECONDS",
+    type=click.IntRange(min=1),
+    help="Fail after this time without progress, instead of waiting for a source that is down. "
+    "The wait for open transactions does not count.",
+)
 @command.cluster_options
 @click.pass_context
 def copy(
@@ -45,6 +53,7 @@ def copy(
     names: tuple[str, ...],
     destination: str | None,
     is_final: bool,
+    timeout_s: int | None,
     bootstrap: Bootstrap,
 ) -> None:
     """Copy topics and group offsets to another cluster.
@@ -65,9 +74,10 @@ def copy(
       minikafka topic copy minikafka-queue.mail --to kafka.example.com:9092
     """
     sides = _sides(bootstrap, destination, config_of(context, "--to-client-config"))
-    source, target = (Side(e.servers, e.connector, command.REQUEST_TIMEOUT_MS) for e in sides)
+    request_ms = capped_ms(command.REQUEST_TIMEOUT_MS, timeout_s)
+    source, target = (Side(e.servers, e.connector, request_ms) for e in sides)
     with progress_reporter() as reporter:
-        run = Run(source, target, reporter.say, _warn, reporter.progress, is_final)
+        run = Run(source, target, reporter.say, _warn, reporter.progress, is_final, timeout_s)
         command.run_until_terminated(_connect_and_copy(run, sorted(set(names))))
 
 

@@ -63,6 +63,7 @@ MARK: Final = "minikafka-copied", b""
 It comes first, because the last headers have a meaning in delayed jobs and dead letters.
 """
 BATCH_BYTES: Final = 256 << 10
+DELIVERY_TIMEOUT_MS: Final = 120_000
 
 
 class NewOffsets:
@@ -107,15 +108,19 @@ class QueueDestination(StoredQueue):
 
     ROLES = ("worker", "operator")
 
-    def __init__(self, source: StoredQueue, **options: Any) -> None:
+    def __init__(
+        self, source: StoredQueue, delivery_timeout_ms: int = DELIVERY_TIMEOUT_MS, **options: Any
+    ) -> None:
         """Create the admin client that copies the queue `source` to another cluster.
 
-        `source` is started, and the options are those of a `QueueAdmin`.
+        `source` is started, and `delivery_timeout_ms` limits the write of each record. The options
+        are those of a `QueueAdmin`.
         """
         super().__init__(source.owned.jobs, **options)
         self.source = source
         self.is_incomplete = False
         """Whether `copy` has paused the queue, and has not finished."""
+        self._delivery_timeout_ms = delivery_timeout_ms
         self._copier = Copier(self._new_producer)
         self._new: dict[TopicPartition, NewOffsets] = {}
         self._new_topics: list[SideTopic] = []
@@ -391,7 +396,13 @@ class QueueDestination(StoredQueue):
         return self.source.topics[self.owned.jobs].id.hex()
 
     def _new_producer(self, codec: CompressionName) -> CopyProducer:
-        return CopyProducer(codec, **self._options(), batch_size_bytes=BATCH_BYTES, linger_ms=0)
+        return CopyProducer(
+            codec,
+            **self._options(),
+            batch_size_bytes=BATCH_BYTES,
+            linger_ms=0,
+            delivery_timeout_ms=self._delivery_timeout_ms,
+        )
 
 
 def _snapshot(queue: StoredQueue) -> object:

@@ -16,6 +16,19 @@ from minikafka.copying import transactions
 from ..support.commands import Command, Outcome
 from ..support.waiting import block_until, until
 
+ONLY_THE_CLOCK_COMPACTS = (
+    "-c",
+    "log.cleaner.backoff.ms=86400000",
+    "-c",
+    "log.retention.check.interval.ms=86400000",
+)
+COMPACTS_AT_ONCE = {
+    "segment.ms": "1",
+    "min.cleanable.dirty.ratio": "0",
+    "delete.retention.ms": "59000",
+}
+"""With these options, a write and an advance of a minute compact; a repeat removes tombstones."""
+
 
 class Move(contextlib.ExitStack):
     """A new topic at the source, with a producer for it and an admin client for each side."""

@@ -47,3 +47,19 @@ def test_compaction_between_two_copies_does_not_move_a_group_past_unread_records
     for offset in range(900, 1000):  # Compaction has deleted the records from 500 to 899.
         copy.is_new(offset)
     assert [copy.translate(offset) for offset in (5, 500, 1000)] == [0, 490, 990]
+
+
+@pytest.mark.parametrize(
+    ("checked", "stored"), [(3, 0), (9, 0), (10, 10), (12, 12), (2**40, 2**31 + 9)]
+)
+def test_a_commit_stores_how_far_the_source_is_checked_outside_its_metadata(checked, stored):
+    progress = CopyProgress(10, 7)
+    commit = progress.as_commit("cluster/topic", checked)
+    assert (commit.offset, commit.metadata) == (7, "cluster/topic 10")
+    assert progress.checked_in(commit) == stored
+
+
+def test_the_source_is_checked_up_to_its_first_gap():
+    copy = PartitionCopy(CopyProgress(10, 0), 0, [], checked=10)
+    copied(copy)
+    assert copy.checked == 12
