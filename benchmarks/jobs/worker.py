@@ -4,12 +4,20 @@ import asyncio
 import time
 import uuid
 from multiprocessing.connection import Connection
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from minikafka import Consumer, ConsumerRecord, Tasks, Worker
 from minikafka.client.work.runners import Concurrency, slots_of
 
 SLEEP_S: Final = 0.010
+
+
+class Sample(NamedTuple):
+    """The clocks of this process, and the number of records that it has handled."""
+
+    wall_s: float
+    cpu_s: float
+    records: int
 
 
 def empty(record: ConsumerRecord) -> None:
@@ -37,19 +45,23 @@ def measure(
 
     async def run(handler: Any, seconds: float) -> tuple[float, float, float]:
         """Return records per second, CPU µs per record, and seconds per call."""
-        marks: list[tuple[float, float, int]] = []
+        first = last = Sample(0.0, 0.0, 0)
 
         def is_over(statistics: Any) -> bool:
+            nonlocal first, last
             # Threads and processes have started when each could handle two records.
             if statistics.done < 2 * slots_of(concurrency):
                 return False
-            marks[1:] = [(time.perf_counter(), time.process_time(), statistics.done)]
-            return marks[-1][0] > marks[0][0] + seconds and marks[-1][2] > marks[0][2]
+            last = Sample(time.perf_counter(), time.process_time(), statistics.done)
+            if not first.records:
+                first = last
+            return last.wall_s > first.wall_s + seconds and last.records > first.records
 
         worker = Worker(_consumer(bootstrap, topic), handler, concurrency=concurrency)
         async with worker:
             await worker.run(until=is_over)
-        wall_s, cpu_s, records = (last - first for first, last in zip(*marks, strict=True))
+        wall_s, cpu_s = last.wall_s - first.wall_s, last.cpu_s - first.cpu_s
+        records = last.records - first.records
         return records / wall_s, cpu_s * 1e6 / records, worker.statistics.work.average_ms / 1000
 
     is_async = isinstance(concurrency, Tasks)
