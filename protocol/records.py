@@ -202,8 +202,12 @@ def _decode_records(
             else:
                 number, position = _read_varint(body, position)
             offsets[index] = base_offset + number
-            if body[position] == 1:
+            if (byte := body[position]) == 1:
                 position += 1
+            elif (number := one[byte]) >= 0:
+                start = position + 1
+                position = start + number
+                keys[index] = body[start:position]
             else:
                 keys[index], position = _read_bytes(body, position)
             if (number := one[byte := body[position]]) >= 0:

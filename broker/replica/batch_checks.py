@@ -14,10 +14,10 @@ from ...protocol.compression import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
-from ..config.broker import MAX_INT32
+from ...protocol.records import Record
 from ..config.topic import TopicConfig
 from ..log.index import NO_TIMESTAMP
-from ..log.scan import MAX_OPENED_BYTES, open_batch
+from ..log.scan import MAX_OPENED_BYTES, open_batch, open_columns
 from .partition import AppendResult
 
 MAX_RECORD_ERRORS = 100
@@ -93,26 +93,32 @@ def _refuse_records(
 
     Compaction could never remove a record without a key.
     """
-    max_bytes = config.max_decompressed_message_bytes if header.compression else MAX_INT32
-    keyless: list[int] = []
+    max_bytes = config.max_decompressed_message_bytes
+    is_limited = header.compression and config.has_record_limit
+    keys: list[bytes | None] = []
     try:
         # The same limit with compression as without.
         max_batch_bytes = max(MAX_OPENED_BYTES, config.max_message_bytes)
-        for index, record in enumerate(open_batch(batch, header, max_batch_bytes)):
-            if record.key is None:
-                keyless.append(index)
-            if record.size_bytes > max_bytes:
-                message = (
-                    f"record {index} has {record.size_bytes} bytes, which exceeds the limit of "
-                    f"{max_bytes} bytes (max.decompressed.message.bytes)"
-                )
-                return _invalid_records([index], message)
+        for columns in open_columns(batch, header, max_batch_bytes):
+            if is_limited:
+                for index, record in enumerate(map(Record, *columns), len(keys)):
+                    if record.size_bytes > max_bytes:
+                        return _refuse_large_record(index, record, max_bytes)
+            keys += columns.keys
     except ProtocolError as error:
         return refuse_unreadable(error)
-    if keyless and config.is_compacted:
+    if None in keys and config.is_compacted:
         message = "a topic with cleanup.policy=compact requires a key in each record"
-        return _invalid_records(keyless, message)
+        return _invalid_records([index for index, key in enumerate(keys) if key is None], message)
     return None
+
+
+def _refuse_large_record(index: int, record: Record, max_bytes: int) -> AppendResult:
+    message = (
+        f"record {index} has {record.size_bytes} bytes, which exceeds the limit of "
+        f"{max_bytes} bytes (max.decompressed.message.bytes)"
+    )
+    return _invalid_records([index], message)
 
 
 def _invalid_records(indexes: list[int], message: str) -> AppendResult:

@@ -324,6 +324,18 @@ def test_max_decompressed_message_bytes_applies_to_compressed_batches(
     )
 
 
+@pytest.mark.parametrize(("key", "value"), [(None, b""), (b"", bytes(1001))], ids=["key", "size"])
+def test_an_invalid_record_is_named_by_its_index_in_a_long_batch(
+    tmp_path: Path, key: bytes | None, value: bytes
+) -> None:
+    config = TopicConfig(cleanup_policy="compact", max_decompressed_message_bytes=1000)
+    records = [Record(0, NOW_MS, b"", b"")] * 600
+    records[300] = Record(0, NOW_MS, key, value)
+    batch = memoryview(build_batch(records, compression=4))
+    refused = appending.append(open_partition(Files(), tmp_path, config=config), batch, NOW_MS)
+    assert (refused.error_code, refused.record_errors) == (ErrorCode.INVALID_RECORD, [300])
+
+
 def test_recompressed_batches_get_log_append_time(tmp_path: Path) -> None:
     config = TopicConfig(compression_type="gzip", message_timestamp_type="LogAppendTime")
     partition = open_partition(Files(), tmp_path, config=config)
