@@ -28,6 +28,8 @@ MAX_VECTOR = 64
 PIECE_BYTES = 64 << 10
 """What `TransportSendBuffer` reads and writes at once: four full records of TLS."""
 PIECES_PER_TURN = 32
+BYTES_PER_TURN = 4 << 20
+"""After this much, `SocketSendBuffer` lets others run: a fast reader's socket is never full."""
 NO_LIMIT = 1 << 31
 CHUNK_OVERHEAD_BYTES = 128
 """Approximate memory of a chunk in addition to its bytes."""
@@ -253,8 +255,12 @@ class SocketSendBuffer:
             return data  # `_write` gets the error again, and handles it.
 
     def _write(self) -> None:
+        turn_ends_at_bytes = self.size_bytes - BYTES_PER_TURN
         try:
             while self._queue:
+                if self.size_bytes <= turn_ends_at_bytes:
+                    self._watch_socket()
+                    return
                 self._remove_sent(self._write_some())
         except BlockingIOError:
             self._watch_socket()

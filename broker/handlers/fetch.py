@@ -19,6 +19,10 @@ client could never continue otherwise (KIP-74). After the first batch that does 
 partition is read. A partition with more data than its limit counts as the limit: waiting would not
 add to the response.
 
+**Fairness.** Reading means verifying each batch, and perhaps waiting for the disk. If a request has
+enough data for its response when its time slice ends, it reads its other partitions in later turns.
+So the response does not depend on the time, and the last partitions of a request get their share.
+
 **Permissions** are checked whenever a partition is read, so they also hold for requests that wait
 and for partitions that only the session names. A session belongs to the principal that opened it.
 
@@ -26,6 +30,8 @@ The fetches of followers are handled in `shared/follower_fetch.py`, and those of
 in `shared/repair_fetch.py`. Any other client with ANY_REPLICA_ID, such as
 `kafka-replica-verification`, is a consumer that may also read from followers.
 """
+
+from collections.abc import Iterator
 
 from ...protocol.api.fetch import (
     ANY_REPLICA_ID,
@@ -54,6 +60,7 @@ from ..replica.partition import Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import FULL_ACCESS, READ, TOPIC, Access
+from ..runtime.time_slice import TimeSlice
 from .shared import follower_fetch, implicit_fetch
 from .shared.fetch_responses import (
     MAX_WAIT_MS,
@@ -84,11 +91,7 @@ def handle(exchange: Exchange, request: FetchRequest, context: Context) -> Fetch
     session = _open_session(exchange, request, context)
     if isinstance(session, ErrorCode):
         return FetchResponse(error_code=session, responses=[])
-    fetch = Fetch(exchange, request, context, session)
-    if not fetch.must_wait:
-        return fetch.respond()
-    fetch.park()
-    return None
+    return Fetch(exchange, request, context, session).read()
 
 
 def _is_of_repair(request: FetchRequest) -> bool:
@@ -125,7 +128,17 @@ def _is_full(request: FetchRequest) -> bool:
 class Fetch:
     """A fetch request that is being handled or waits for records."""
 
-    __slots__ = ("_context", "_exchange", "_is_full", "_reader", "_request", "_session")
+    __slots__ = (
+        "_context",
+        "_exchange",
+        "_is_full",
+        "_is_reading",
+        "_number",
+        "_reader",
+        "_request",
+        "_session",
+        "_unread",
+    )
 
     def __init__(
         self, exchange: Exchange, request: FetchRequest, context: Context, session: FetchSession
@@ -135,21 +148,56 @@ class Fetch:
         self._context = context
         self._session = session
         self._is_full = _is_full(request)
-        self._reader = self._read()
+        self._is_reading = False
+        """Whether the request has paused between two partitions."""
+        self._number = 0
+        """Its number in the purgatory, while it waits."""
+        self._reader: PartitionReader
+        self._unread: Iterator[SessionPartition]
+        self._begin_reading()
 
-    def _read(self) -> "PartitionReader":
+    def _begin_reading(self) -> None:
         access = self._exchange.session.access
-        reader = PartitionReader(self._request, self._context, access)
+        self._reader = PartitionReader(self._request, self._context, access)
         if access is not FULL_ACCESS:
             self._session.note_acls(access.version)
         if isinstance(self._session, ImplicitSession):
             self._session.note_deleted(self._context.controller.image.deleted_topics)
         self._session.take_newly_moved()
-        for partition in self._session.to_read():
+        self._unread = iter(self._session.to_read())
+
+    def read(self) -> FetchResponse | None:
+        """Read partitions; return the response, or None to wait for records or for a turn."""
+        time_slice = TimeSlice(self._context.clock) if len(self._session.moved) > 1 else None
+        if self._read_partitions(time_slice):
+            if not self.must_wait:
+                return self.respond()
+            self._park(min(self._request.max_wait_ms, MAX_WAIT_MS))
+        else:
+            # In the purgatory, the session's next request or a shutdown can still finish it.
+            self._park(MAX_WAIT_MS)
+        return None
+
+    def _read_partitions(self, time_slice: TimeSlice | None) -> bool:
+        """Return True after the last partition, or False if the others are left to a later turn."""
+        reader = self._reader
+        for partition in self._unread:
+            is_late = time_slice is not None and reader.has_records_to_send and time_slice.is_over
+            if is_late and self._exchange.continue_later(self._continue):
+                # A copy, because the session changes in the meantime.
+                self._is_reading, self._unread = True, iter([partition, *self._unread])
+                return False
             reader.read(partition)
-            if reader.is_full and not self._is_full:
+            if not self._is_full and reader.is_full:
                 break  # The next request begins with the remaining partitions.
-        return reader
+        return True
+
+    def _continue(self) -> None:
+        if self._context.replicas.cancel(self._number):
+            self._session.is_waiting = False
+            self._context.replicas.check_lease()
+            if (response := self.read()) is not None:
+                self._exchange.answer(response)
 
     @property
     def must_wait(self) -> bool:
@@ -157,11 +205,11 @@ class Fetch:
         can_wait = self._request.max_wait_ms > 0 and len(self._session) > 0
         return can_wait and not self._reader.has_enough
 
-    def park(self) -> None:
+    def _park(self, timeout_ms: int) -> None:
         """Hold the request until a partition of its session changes or its wait time is over."""
         replicas, session = self._context.replicas, self._session
         session.is_waiting = True
-        number = replicas.park(self, [session], min(self._request.max_wait_ms, MAX_WAIT_MS))
+        number = self._number = replicas.park(self, [session], timeout_ms)
         self._exchange.when_lost(lambda: _cancel(replicas, session, number))
 
     def is_ready(self) -> bool:
@@ -169,6 +217,8 @@ class Fetch:
 
         Open transactions are an exception: a consumer of committed records waits for their end.
         """
+        if self._is_reading:
+            return False
         moved = self._session.take_newly_moved()
         if self._request.min_bytes <= 1 and not self._reader.is_held_back(moved):
             return True
@@ -179,7 +229,8 @@ class Fetch:
     def finish(self) -> None:
         """Read the partitions again, and send the response."""
         self._session.is_waiting = False
-        self._reader = self._read()
+        self._begin_reading()
+        self._read_partitions(None)
         self._exchange.answer(self.respond())
 
     def fail(self, error: Exception) -> None:
@@ -201,6 +252,9 @@ class Fetch:
             if not topics or topics[-1].topic != name or topics[-1].topic_id != topic_id:
                 topics.append(FetchResponseTopic(topic=name, topic_id=topic_id, partitions=[]))
             topics[-1].partitions.append(response)
+        if self._is_reading:
+            # These may have changed after they were read, so they are not settled.
+            session.moved.update(dict.fromkeys(session.take_newly_moved()))
         response = FetchResponse(session_id=session.id, responses=topics)
         if has_errors:
             add_leaders(response, self._exchange, self._context)
@@ -267,6 +321,11 @@ class PartitionReader:
     def has_enough(self) -> bool:
         """Whether there is enough data, or an error, to send the response without waiting."""
         return self._must_respond or self._available_bytes >= self._min_bytes
+
+    @property
+    def has_records_to_send(self) -> bool:
+        """Whether records have been read, and the response need not wait for more."""
+        return self._read_bytes > 0 and self.has_enough
 
     @property
     def is_full(self) -> bool:

@@ -7,14 +7,16 @@
 
 `handle` only checks and stages the batches. They are written at the end of the event, together with
 those of all other requests that have arrived. `ProduceWait` then responds, or waits for the next
-flush and for followers.
+flush and for followers. If the batches of one request take longer than a time slice, the remaining
+ones follow in later turns, and the connection's next requests wait for them.
 
 NOT_LEADER_OR_FOLLOWER means that another broker leads the partition; the response names it. If the
 leader changes while a batch waits for acknowledgements, the batch may be stored or not.
 """
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import cast
 
 from ...protocol.api.produce import (
@@ -38,6 +40,7 @@ from ..replica.manager import Unserved
 from ..replica.partition import AppendResult, Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from ..runtime.time_slice import TimeSlice
 from .shared.topics import LeaderHints, find_replica, find_topic
 
 ALL_REPLICAS = -1
@@ -87,13 +90,42 @@ def handle(
         if request.transactional_id is not None and _begins_transaction(exchange, request, context):
             return
         wait = ProduceWait(exchange, request.acks, context)
-    refused = _refuse_request(request)
-    now_ms = context.clock.now_ms()
-    replicas, image = context.replicas, context.controller.image
+    _take_turn(exchange, request, _append_batches(exchange, request, context, wait), is_first=True)
+
+
+def _take_turn(
+    exchange: Exchange, request: ProduceRequest, slices: Iterator[None], *, is_first: bool = False
+) -> None:
+    """Append the batches of one time slice, and leave the others to a later turn."""
+    for _ in slices:
+        if exchange.continue_later(partial(_take_turn, exchange, request, slices)):
+            if is_first:
+                copy_batches(request)
+            return
+    exchange.unblock()
+
+
+def copy_batches(request: ProduceRequest) -> None:
+    """Let a request outlast its event, after which the connection uses its buffer again."""
     for topic in request.topic_data:
-        found = find_topic(image, topic.name, topic.topic_id)
+        for data in topic.partition_data:
+            data.records = data.records and memoryview(bytearray(data.records))
+
+
+def _append_batches(
+    exchange: Exchange, request: ProduceRequest, context: Context, wait: "ProduceWait"
+) -> Iterator[None]:
+    """Check and stage the batches of a request; yields when a time slice is used up."""
+    refused, replicas = _refuse_request(request), context.replicas
+    time_slice, now_ms = TimeSlice(context.clock), context.clock.now_ms()
+    for topic in request.topic_data:
+        found = find_topic(context.controller.image, topic.name, topic.topic_id)
         results = wait.add_topic(topic.name, topic.topic_id)
         for data in topic.partition_data:
+            if time_slice.is_over:
+                yield
+                time_slice, now_ms = TimeSlice(context.clock), context.clock.now_ms()
+                found = find_topic(context.controller.image, topic.name, topic.topic_id)
             partition = find_replica(found, data.index, replicas)
             if isinstance(partition, Unserved):
                 note_rejected(topic, data, context)

@@ -18,6 +18,7 @@ connection, the API, the version and the byte position.
 import asyncio
 import logging
 from collections.abc import Callable, Coroutine, Iterator
+from functools import partial
 from struct import error as struct_error
 from typing import TYPE_CHECKING, Any, cast
 
@@ -99,8 +100,12 @@ class Connection(asyncio.BufferedProtocol):
         """Handle requests, write the batches that they have staged, and send the responses."""
         timeouts, context = self._timeouts, self._scheduler.context
         self._scheduler.begin_event()
+        self.flow.begin_event()
         try:
-            for frame in frames:
+            for index, frame in enumerate(frames):
+                if index and self.flow.hold_if_late():
+                    self._receiver.put_back()
+                    continue
                 timeouts.frame_started_at = None
                 shortcut = self._shortcuts and self._shortcuts.find(frame)
                 if shortcut is None:
@@ -116,6 +121,7 @@ class Connection(asyncio.BufferedProtocol):
             self.fail_with(error)
         self._scheduler.end_event()
         self._receiver.end_event()
+        self.flow.end_event()
         if self._receiver.has_started_frame and timeouts.frame_started_at is None:
             timeouts.frame_started_at = timeouts.last_active_at
         self.flow.check()
@@ -170,6 +176,22 @@ class Connection(asyncio.BufferedProtocol):
     def run(self, handling: Coroutine[Any, Any, None]) -> None:
         """Run the coroutine of a request that gets its response later, as a task."""
         self._scheduler.run(handling)
+
+    def continue_later(self, exchange: Exchange, proceed: Callable[[], None]) -> bool:
+        """Call `proceed` in a later turn, ahead of later requests; False if memory is short."""
+        if not self._scheduler.has_room(exchange.memory_bytes - self.flow.memory_bytes):
+            return False
+        self.flow.block(exchange)
+        self._scheduler.continue_later(partial(self._continue, proceed))
+        return True
+
+    def _continue(self, proceed: Callable[[], None]) -> None:
+        self._scheduler.begin_event()
+        try:
+            proceed()
+        except Exception as error:  # noqa: BLE001 - it closes only this connection
+            self.fail_with(error)
+        self._scheduler.end_event()
 
     def block(self, exchange: Exchange) -> None:
         """Let all later requests wait until `unblock`, or until this one has its response."""

@@ -6,10 +6,16 @@ to the log run together, so that one write and one flush serve all of them. A ta
 queue's ShareFetch also lets later requests run while it waits (`share/fetch.py`).
 
 **Fairness.** Produce requests, and small ones for fetches and transactions, run in the event in
-which they arrive (`requests/api.py::Scheduling`). Every other request, and everything after
-`MAX_RUN` pipelined ones, is held for a later *turn* of the connection. There is one turn in each
-iteration of the event loop, so a record waits for at most one expensive request, whatever other
-clients send.
+which they arrive (`requests/api.py::Scheduling`). Every other request is held for a later *turn* of
+the connection (`scheduler.py`). So are all requests in these cases:
+
+    the connection has run MAX_RUN pipelined requests in a row
+    it is *busy*: it has used up a time slice, and has not finished a turn in time since
+    all connections together have used up the time of this iteration of the event loop
+
+Busy connections thus wait for each other, while a quiet one waits only for the current turn. If
+memory for held requests is short, a busy connection handles what has been read, and its next read
+waits for the turn instead.
 
 **Flow control.** A connection is not read while it has too many requests without a response, too
 many unsent bytes, or no buffer for its next frame, or while a partition has too much unflushed
@@ -23,6 +29,7 @@ from collections.abc import Callable
 from ...transport.framing import FrameBuffers, FrameReceiver
 from ...transport.send_buffer import SendBuffer
 from ..requests.exchange import Exchange
+from ..runtime.time_slice import TIME_SLICE_S
 from .scheduler import Scheduler
 from .timeouts import Timeouts
 
@@ -57,6 +64,12 @@ class Flow:
         """The request for which all later ones wait."""
         self.run_length = 0
         """Pipelined requests since other connections last had the chance to run."""
+        self._used_s = 0.0
+        """The time that the connection has used in this turn, or else in `_iteration`."""
+        self._began_s = 0.0
+        self._iteration = -1
+        self._is_busy = False
+        self._steady_s = scheduler.context.clock.steady_s
         self.has_turn = False
         self.is_paused = False
         self.ignores_hold = False
@@ -86,6 +99,43 @@ class Flow:
         self.blocking = None
         self._report_memory()
         self._handle_held = None  # A reference cycle would keep the connection's memory.
+
+    def begin_event(self) -> None:
+        """Start to time a read or a turn, and hold its requests if others have to run first."""
+        scheduler = self._scheduler
+        self._began_s = self._steady_s()
+        if self.has_turn or self._iteration != scheduler.iteration:
+            self._iteration, self._used_s = scheduler.iteration, 0.0
+        if self.has_turn:
+            self._is_busy = False
+        elif self._is_busy or scheduler.is_overloaded:
+            self._wait_for_turn()
+
+    def hold_if_late(self) -> bool:
+        """Hold further requests if the time slice is used up; return whether they are held."""
+        if self._used_s + self._steady_s() - self._began_s > TIME_SLICE_S:
+            self._wait_for_turn()
+        return self._receiver.is_holding
+
+    def end_event(self) -> None:
+        """Count the time since `begin_event`, which includes the write and the responses."""
+        duration_s = self._steady_s() - self._began_s
+        self._used_s += duration_s
+        if self._used_s > TIME_SLICE_S:
+            self._is_busy = True
+        if not self.has_turn:
+            self._scheduler.count_event(duration_s)
+
+    def _wait_for_turn(self) -> None:
+        if self._scheduler.has_room(0):
+            self._receiver.is_holding = True
+        else:
+            self._ask_for_turn()
+
+    def _ask_for_turn(self) -> None:
+        if not self._is_queued:
+            self._is_queued = True
+            self._scheduler.add_turn(self._take_turn)
 
     def begin(self, exchange: Exchange) -> None:
         """Reserve the request's place in the order of responses.
@@ -120,7 +170,7 @@ class Flow:
         is_held = self._scheduler.is_holding and not self.ignores_hold
         may_run = not self._transport.is_closing() and not is_held
         if may_run and self._handle_held is not None:
-            self._receiver.is_holding = False
+            self._receiver.is_holding = self.blocking is not None
             self.has_turn = True
             self._handle_held()
             self.has_turn = False
@@ -137,14 +187,13 @@ class Flow:
             self._wait_for_room(self._scheduler.context.replicas.wait_for_room)
         elif len(self.exchanges) > MAX_EXCHANGES or self._send_buffer.size_bytes > MAX_UNSENT_BYTES:
             self.pause_reading()
-        elif receiver.has_held_frames or self.run_length >= MAX_RUN:
+        elif receiver.has_held_frames or self.run_length >= MAX_RUN or self._is_queued:
             self.pause_reading()
             if self.blocking is not None:
                 timeouts = self._timeouts
                 timeouts.held_since = timeouts.held_since or self._scheduler.loop.time()
-            elif not self._is_queued:
-                self._is_queued = True
-                self._scheduler.add_turn(self._take_turn)
+            else:
+                self._ask_for_turn()
         else:
             receiver.is_holding = self.blocking is not None
             self._resume_reading()

@@ -4,6 +4,10 @@ An *event* is one read from one socket. `Scheduler.end_event` writes the batches
 have staged, and sends all responses that are ready, on any connection. Responses that become ready
 later, after a flush or a timeout, are collected and sent together in the next iteration of the
 event loop.
+
+Requests that may not run at once wait in one queue for their *turn*; `flow.py` says which. So does
+the rest of a request that has used up its time slice. Between turns, the event loop reads all
+sockets and runs its timers, including those of Raft and of the node's heartbeats.
 """
 
 import asyncio
@@ -12,6 +16,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 from ..requests.context import Context
+from ..runtime.time_slice import MAX_AT_ONCE_S, TIME_SLICE_S
 
 
 class Scheduler:
@@ -20,8 +25,21 @@ class Scheduler:
     context: Context
     """Set when the node begins to serve."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, has_room: Callable[[int], bool]) -> None:
         self.loop = loop
+        self.has_room = has_room
+        """Returns whether so many more bytes of requests may wait in memory for a turn."""
+        self.iteration = 0
+        """Counts the iterations of the event loop. Consecutive short ones count as one, which
+        saves them a callback."""
+        self.is_overloaded = False
+        """Whether the events of this iteration have taken more than MAX_AT_ONCE_S."""
+        self._at_once_s = 0.0
+        self._owed_s = 0.0
+        """The time for the next turns: what the last iteration has spent while they waited."""
+        self._is_iteration_ending = False
+        self._unfinished = 0
+        """The number of requests that continue in a later turn."""
         self.is_holding = False
         """Whether no further requests may run, because the server is stopping or paused."""
         self._turns: deque[Callable[[], None]] = deque()
@@ -46,6 +64,22 @@ class Scheduler:
             if self._ready:
                 self.send_responses()
 
+    def count_event(self, duration_s: float) -> None:
+        """Note how long a connection has run outside of a turn."""
+        self._at_once_s += duration_s
+        # Half a slice, so that a connection's time in separate iterations never adds up to one.
+        if self._at_once_s > TIME_SLICE_S / 2:
+            self.is_overloaded = self._at_once_s > MAX_AT_ONCE_S
+            if not self._is_iteration_ending:
+                self._is_iteration_ending = True
+                self.loop.call_soon(self._end_iteration)
+
+    def _end_iteration(self) -> None:
+        self.iteration += 1
+        self._owed_s = min(self._at_once_s, MAX_AT_ONCE_S) if self._turns else 0.0
+        self._at_once_s = 0.0
+        self.is_overloaded = self._is_iteration_ending = False
+
     def add_ready(self, send: Callable[[], None]) -> None:
         """Call `send` at the end of this event, or in the next iteration of the event loop."""
         self._ready.append(send)
@@ -68,9 +102,25 @@ class Scheduler:
         task.add_done_callback(self._tasks.discard)
 
     async def wait_for_handlers(self) -> None:
-        """Return when all coroutines of `run` have ended."""
-        while self._tasks:
-            await asyncio.wait(self._tasks)
+        """Return when all coroutines of `run` and all requests of `continue_later` have ended."""
+        while self._tasks or self._unfinished:
+            await (asyncio.wait(self._tasks) if self._tasks else asyncio.sleep(0))
+
+    def continue_later(self, proceed: Callable[[], None]) -> None:
+        """Queue the rest of a request. It has begun, so it runs even while `is_holding`."""
+
+        def take_turn() -> None:
+            self._unfinished -= 1
+            proceed()
+
+        self._unfinished += 1
+        self.add_turn(take_turn)
+
+    def abort(self) -> None:
+        """Run no further requests, and drop the unfinished ones."""
+        self.is_holding = True
+        self._turns.clear()
+        self._unfinished = 0
 
     def add_turn(self, take_turn: Callable[[], None]) -> None:
         """Queue a connection with held requests, to call `take_turn` when it is first."""
@@ -84,10 +134,16 @@ class Scheduler:
     def _give_turn(self) -> None:
         """Let the first connection in the queue handle held requests.
 
-        There is one turn in each iteration of the event loop, so that new requests wait for at most
-        one.
+        There is usually one turn in each iteration of the event loop, so that new requests wait for
+        at most one. But the queue gets as much time as the requests that have run at once, because
+        these could otherwise starve it.
         """
         self._next_turn = None
-        take_turn = self._turns.popleft()
-        self._schedule_turn()
-        take_turn()
+        clock = self.context.clock
+        ends_s, self._owed_s = clock.steady_s() + self._owed_s, 0.0
+        while self._turns:
+            take_turn = self._turns.popleft()
+            self._schedule_turn()
+            take_turn()
+            if clock.steady_s() >= ends_s:
+                break

@@ -65,7 +65,7 @@ class Server:
         """Raises ConfigError if the certificates or the users of a listener cannot be loaded."""
         self.buffers = FrameBuffers(config.queued_max_request_bytes)
         self.dispatcher = Dispatcher(find_route_until(config.chapter))
-        self.scheduler = Scheduler(loop)
+        self.scheduler = Scheduler(loop, self._has_room)
         self.refused_from = first_refused_descriptor()
         """The lowest file descriptor that is reserved for files: sockets must be below it."""
         self.admission: Admission | None = None
@@ -198,6 +198,10 @@ class Server:
     def _remove(self, connection: Connection) -> None:
         self._connections.pop(connection, None)
 
+    def _has_room(self, more_bytes: int) -> bool:
+        """Keep far from the limit: fairness is no reason to close a connection."""
+        return self._memory_bytes + more_bytes <= MAX_MEMORY_BYTES // 2
+
     def _add_memory(self, more_bytes: int) -> None:
         """Add to the memory used by all connections; above the limit, close the largest user."""
         self._memory_bytes += more_bytes
@@ -269,7 +273,7 @@ class Server:
 
     def abort(self) -> None:
         """Close all connections at once; no further responses are sent."""
-        self.scheduler.is_holding = True
+        self.scheduler.abort()
         self._close_listeners()
         for connection in list(self._connections):
             connection.abort()

@@ -280,7 +280,7 @@ class Parts:
         controller.listeners.append(self._reload_options)
         controller.replica_limits.by_broker[node_id] = files.max_open_logs()
         self._producer_ids = ProducerIds(controller, node_id)
-        self.replicas = replicas = ReplicaManager(files, self._loop, self._node.fail)
+        self.replicas = replicas = ReplicaManager(files, self._loop, self._node.fail, self.clock)
         replicas.faults.repaired_replicas = self._node.repairs
         controller.on_repaired = replicas.faults.count_repair
         config = replace(

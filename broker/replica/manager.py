@@ -27,12 +27,14 @@ from ...protocol.primitives import Buffer
 from ..log.files import DiskFull, Files, StorageFailed
 from ..log.log import FlushPoint
 from ..log.topic_partition import TopicPartition
-from ..runtime.process import stopwatch_s
+from ..runtime.process import WallClock, stopwatch_s
 from ..runtime.refusal_log import RefusalLog
 from ..runtime.tasks import guarded, start_task
+from ..runtime.time_slice import MAX_AT_ONCE_S, TimeSlice
 from . import appending, leading
 from .counters import PartitionCounters, add_up
 from .disk_watch import DiskWatch
+from .fetch_sessions import FetchSession
 from .follower_sessions import FollowerSessions
 from .in_sync import IsrProposal
 from .partition import AppendResult, Partition
@@ -106,6 +108,7 @@ class ReplicaManager:
         files: Files,
         loop: asyncio.AbstractEventLoop,
         on_failure: Callable[[StorageFailed], None] = _raise_failure,
+        clock: WallClock | None = None,
     ) -> None:
         self.partitions: dict[TopicPartition, Partition] = {}
         self.unserved: dict[TopicPartition, Unserved] = {}
@@ -140,6 +143,7 @@ class ReplicaManager:
         not open: (partition, header, time in ms). See `note_rejected`."""
         self.files = files
         self._loop = loop
+        self._clock = clock or WallClock()
         self._purgatory = Purgatory()
         self._timer: asyncio.TimerHandle | None = None
         self._timer_ms = 0
@@ -228,7 +232,7 @@ class ReplicaManager:
         Answering one may queue more batches, such as the next step of a transaction, and these are
         written too.
         """
-        while self._unwritten:
+        while self._unwritten or self._staged:
             unwritten, self._unwritten = self._unwritten, []
             staged, self._staged = self._staged, {}
             self._write(*staged)
@@ -328,8 +332,27 @@ class ReplicaManager:
                 for watcher in watchers:
                     keys[watcher.moved()] = None
             keys[partition] = None
+        if self._purgatory:
+            self._notify(keys)
+
+    def _notify(self, keys: Iterable[Hashable]) -> None:
+        """Finish the waiting requests that are ready.
+
+        One batch can wake thousands of consumers. Those that do not fit into MAX_AT_ONCE_S follow
+        in the next iteration of the event loop.
+        """
+        time_slice: TimeSlice | None = None
+        later: list[Hashable] = []
         for key in keys:
+            if isinstance(key, FetchSession):
+                if time_slice is None:
+                    time_slice = TimeSlice(self._clock, MAX_AT_ONCE_S)
+                elif time_slice.is_over:
+                    later.append(key)
+                    continue
             self._purgatory.notify(key)
+        if later:
+            self._loop.call_soon(self._notify, later)
 
     def start_moved(self, partition: Partition) -> None:
         """Notify readers and followers that the oldest records were deleted."""

@@ -92,6 +92,10 @@ class Origin(Protocol):
         """Run the coroutine of a request that gets its response later."""
         ...
 
+    def continue_later(self, exchange: "Exchange", proceed: Callable[[], None]) -> bool:
+        """Call `proceed` in a later turn, ahead of later requests; False if that is impossible."""
+        ...
+
     def block(self, exchange: "Exchange") -> None:
         """Let all later requests wait until `unblock`, or until this one has its response."""
         ...
@@ -173,6 +177,14 @@ class Exchange:
     def is_lost(self) -> bool:
         """Whether the client's connection is closed, so that a response cannot be sent."""
         return self._origin.is_closing
+
+    def continue_later(self, proceed: Callable[[], None]) -> bool:
+        """Let other clients run, and then call `proceed`, even if this client has disconnected.
+
+        The connection's later requests wait as after `block`. Returns False if there is no memory
+        for the request to wait in; the handler must then continue at once.
+        """
+        return self._origin.continue_later(self, proceed)
 
     def block(self) -> None:
         """Let the later requests of the connection wait until `unblock`, or until the response."""

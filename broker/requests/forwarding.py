@@ -16,7 +16,7 @@ timeout does not apply to a controller that has the request and is only slow.
 """
 
 import asyncio
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from struct import error as struct_error
 from typing import Any, cast
@@ -159,6 +159,10 @@ class ForwardingBroker:
     def run(self, handling: Coroutine[Any, Any, None]) -> None:
         """Leave the coroutine to `wait_for_response`, so that it ends with the control port."""
         self._handling = handling
+
+    def continue_later(self, exchange: Exchange, proceed: Callable[[], None]) -> bool:
+        """Return False: the control port has no turns."""
+        return False
 
     def block(self, exchange: Exchange) -> None:
         """Do nothing: the client's later requests wait at its broker."""

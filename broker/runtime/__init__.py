@@ -6,5 +6,6 @@ refusal_log  log lines for refused requests
 tasks        starts background work, and reacts to its failure
 steps        runs long work in short steps
 step_type    the type of such work
+time_slice   limits work by its duration
 outcome      lets a coroutine wait for a callback
 """

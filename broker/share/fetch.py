@@ -8,7 +8,8 @@ The response has the partitions that the request names, and those of the session
 error. Its batches are sent as they are stored, so they may have records that were not acquired.
 
 **Fairness.** Waiting fetches get records in the order of their arrival. A partition that has given
-records to a session is the last one that the next fetch of the session tries.
+records to a session is the last one that the next fetch of the session tries. A large response
+ends with its time slice, so that other clients need not wait while many partitions are read.
 
 **Task queues.** In Kafka, an acknowledgement waits behind the fetch on its connection, so a member
 that holds records has to poll with short fetches. For the group of a task queue, this broker goes
@@ -33,6 +34,7 @@ from ...protocol.api.share_fetch import (
 )
 from ...protocol.errors import ErrorCode
 from ..log.files import CorruptLog, StorageError
+from ..runtime.time_slice import TimeSlice
 from .leader import ShareLeader
 from .partition import Delivery, SharePartition, Wanted
 from .request import Client, ShareRequest
@@ -183,6 +185,7 @@ class ShareFetch(ShareRequest):
             return True  # `_take` reports it.
 
     def _take(self, ready: list[SharePartition], wanted: Wanted) -> None:
+        time_slice, read_bytes = TimeSlice(self._leader.clock), 0
         for share in ready:
             try:
                 claimed = self._claims.get(share.key)
@@ -196,6 +199,10 @@ class ShareFetch(ShareRequest):
             max_records = wanted.max_records - sum(map(len, delivery.acquired))
             max_bytes = wanted.max_bytes - len(delivery.records)
             if delivery.is_throttled or max_records <= 0 or max_bytes <= 0:
+                return
+            read_bytes += len(delivery.records)
+            may_end = not self._claims and read_bytes >= self._request.min_bytes
+            if may_end and time_slice.ends_response(read_bytes, len(self._session.partitions)):
                 return
             wanted = wanted._replace(max_records=max_records, max_bytes=max_bytes, is_first=False)
 

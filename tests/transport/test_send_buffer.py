@@ -398,3 +398,24 @@ def test_adjacent_small_chunks_are_joined_in_order(content):
     joined = join_neighbours(chunks)
     assert joined == [b"ab", large, b"cd", large, b"e"]
     assert joined[1] is large
+
+
+def test_a_socket_that_is_never_full_gets_a_long_response_in_turns(
+    run: Run, file: BinaryIO, content: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    limits = {
+        "MAX_JOINED_BYTES": 0,
+        "BYTES_PER_TURN": 200,
+        "PIECE_BYTES": 100,
+        "PIECES_PER_TURN": 2,
+    }
+    for name, value in limits.items():
+        monkeypatch.setattr(f"minikafka.transport.send_buffer.{name}", value)
+
+    async def test(pair: Pair) -> None:
+        pair.send_buffer.send([Range(file, position, 100) for position in range(0, 500, 100)])
+        assert pair.send_buffer.size_bytes == 300
+        assert await pair.read(500) == content[:500]
+        assert pair.sender.drains == [(0, 0)]
+
+    run(test)

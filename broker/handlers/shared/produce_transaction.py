@@ -31,6 +31,7 @@ from ...requests.exchange import Exchange
 from ...transaction.markers import Results
 from ...transaction.participation import Participation
 from ...transaction.transaction import ProducerEpoch
+from ..produce import copy_batches
 from .topics import find_replica, find_topic
 
 FIRST_VERSION_THAT_ADDS = 12
@@ -56,7 +57,8 @@ class FirstBatch(NamedTuple):
 def begin(exchange: Exchange, request: ProduceRequest, context: Context, resume: Resume) -> bool:
     """Ask the coordinator if the request begins a transaction in a partition, else return False.
 
-    `resume` is called with the refused partitions when `request` contains only the others.
+    `resume` is called with the refused partitions when `request` contains only the others. It has
+    to unblock the exchange.
     """
     first = {each.partition.log_name: each for each in _find_first_batches(request, context)}
     if first:
@@ -112,10 +114,7 @@ class BeginningRequest:
         )
         if self._is_waiting:
             self._exchange.block()
-            for topic in self._request.topic_data:
-                for data in topic.partition_data:
-                    # The connection uses its buffer again after this event.
-                    data.records = data.records and memoryview(bytearray(data.records))
+            copy_batches(self._request)
 
     def _continue(self, results: Results) -> None:
         """Continue the request without the partitions that the coordinator has refused."""
@@ -132,6 +131,5 @@ class BeginningRequest:
             message = f"the transaction coordinator refused {partition}: {cause}"
             refused.append((topic, data.index, AppendResult(error, message)))
             topic.partition_data = [each for each in topic.partition_data if each is not data]
-        self._resume(refused)
         self._context.replicas.settle_soon()
-        self._exchange.unblock()
+        self._resume(refused)

@@ -46,7 +46,7 @@ from minikafka.protocol.records import iterate, iterate_batches
 from minikafka.testing.directories import new_directory, remove_directory
 
 from ...support import effort
-from ..in_process import batch_of
+from ..in_process import SetClock, batch_of
 from ..replica.unreliable_files import NoStorage
 
 NOW_MS = 1_700_000_000_000
@@ -70,12 +70,13 @@ class Broker:
     def __init__(self, data_dir: Path) -> None:
         self.loop = asyncio.new_event_loop()
         self.files = Files()
-        self.replicas = ReplicaManager(self.files, self.loop)
+        self.replicas = ReplicaManager(self.files, self.loop, clock=SetClock())
         self.sessions = FetchSessions(SLOTS, Random(1))
         self.image = Image()
         self.truth: dict[Key, list[bytes]] = {}
         self.context: Any = SimpleNamespace(
             config=BrokerConfig(),
+            clock=SetClock(),
             controller=SimpleNamespace(image=self.image),
             replicas=self.replicas,
             fetch_sessions=self.sessions,

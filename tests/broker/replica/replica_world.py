@@ -341,6 +341,7 @@ class World:
             config=self.config,
             controller=SimpleNamespace(image=broker.image),
             replicas=broker.replicas,
+            clock=SimpleNamespace(steady_s=lambda: 0.0),
         )
         exchange = SimpleNamespace(session=Session(""), version=15)
         request = replace(request, **fields)

@@ -24,7 +24,15 @@ from minikafka.protocol.api.fetch import (
 from ....support import effort
 from ....support.parts import parts_of
 from ....support.waiting import DEADLINE_MS, until
-from ...in_process import LONG_WAIT_MS, ServedNode, batch_of, produce_request, records_of, serving
+from ...in_process import (
+    LONG_WAIT_MS,
+    ServedNode,
+    SetClock,
+    batch_of,
+    produce_request,
+    records_of,
+    serving,
+)
 from ...transactions import marker_batch, stage, transactional_batch
 from ..other_brokers import OTHER, change
 from ..with_acls import NodeWithAcls, with_acls
@@ -166,7 +174,7 @@ class History:
 @pytest.mark.parametrize("number", effort.variants(range(20), 0, 1))
 async def test_a_used_connection_gets_the_same_responses_as_a_new_one(tmp_path, number):
     seed = effort.seed() + number
-    async with with_acls(tmp_path, flush="os") as node:
+    async with with_acls(tmp_path, flush="os", clock=SetClock()) as node:
         history, used = History(node, Random(seed)), await node.connect(ALICE)
         history.ids = {name: await node.served.create(name, PARTITIONS) for name in TOPICS}
         await history.change_acls(None)
@@ -217,7 +225,7 @@ async def test_idle_partitions_are_counted_but_not_read(node):
 
 @pytest.mark.parametrize("flush", ["os", "fsync"])
 async def test_a_waiting_fetch_gets_all_records_that_were_written_together(tmp_path, flush):
-    async with serving(tmp_path, flush=flush) as node:
+    async with serving(tmp_path, flush=flush, clock=SetClock()) as node:
         client, request = await waiting_client(node), produce_request("a", batch_of())
         request.topic_data += produce_request("a", batch_of(), index=3).topic_data
         await node.call(request, 9)
