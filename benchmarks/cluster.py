@@ -5,7 +5,7 @@ import tempfile
 import time
 import uuid
 from collections import defaultdict
-from collections.abc import Generator
+from collections.abc import Generator, Mapping
 from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -149,17 +149,19 @@ class Cluster:
         """Connect to the first node."""
         return closing(Connection(self.address))
 
-    def create_topic(self, partitions: int = 1) -> str:
+    def create_topic(self, partitions: int = 1, configs: Mapping[str, str] | None = None) -> str:
         """Create a topic with a replica on each node, and return its name when it is ready."""
         name = f"bench-{uuid.uuid4().hex[:12]}"
         with self.connect() as connection:
-            connection.create_topic(name, partitions, len(self.nodes))
+            connection.create_topic(name, partitions, len(self.nodes), configs)
         return name
 
     @contextmanager
-    def topic(self, partitions: int = 1) -> Generator[str]:
+    def topic(
+        self, partitions: int = 1, configs: Mapping[str, str] | None = None
+    ) -> Generator[str]:
         """Create a topic for the `with` block."""
-        name = self.create_topic(partitions)
+        name = self.create_topic(partitions, configs)
         try:
             yield name
         finally:

@@ -26,7 +26,6 @@ JVM_WARM_UP_S: Final = 15.0
 WARM_CORES: Final = 0.08
 """JVMs are warm when their compilers use less than this share of a core for COMPILER_CHECK_S."""
 COMPILER_CHECK_S: Final = 4.0
-MAX_WARM_UP_S: Final = 90.0
 T = TypeVar("T")
 
 
@@ -143,11 +142,14 @@ def _run_case(case: Case, effort: Effort, clusters: list[Cluster], table: Table)
 def _take_turns(case: Case, effort: Effort, clusters: Sequence[Cluster], table: Table) -> None:
     running: dict[Cluster, Rounds] = {each: case.measure(each, effort) for each in clusters}
     try:
-        for cluster in clusters if effort.warms_up and case.warm_up_s is not None else ():
-            with _noting_failure(table, f"{case.name}: {cluster.target.name}"):
-                next(running[cluster])
-                if cluster.target.is_jvm:
-                    _repeat_until_compiled(running[cluster], cluster.pids, case.warm_up_s or 0)
+        if effort.warms_up and case.warm_up_s is not None:
+            for cluster, rounds in running.items():
+                with _noting_failure(table, f"{case.name}: {cluster.target.name}"):
+                    next(rounds)
+                    if cluster.target.is_jvm:
+                        _repeat_until_compiled(
+                            rounds, cluster.pids, case.warm_up_s, case.max_warm_up_s
+                        )
         for cluster in turns(clusters, effort.rounds):
             with _noting_failure(table, f"{case.name}: {cluster.target.name}"):
                 # A generator that has failed yields nothing more.
@@ -158,10 +160,12 @@ def _take_turns(case: Case, effort: Effort, clusters: Sequence[Cluster], table: 
                 rounds.close()
 
 
-def _repeat_until_compiled(rounds: Rounds, pids: Sequence[int], at_least_s: float) -> None:
+def _repeat_until_compiled(
+    rounds: Rounds, pids: Sequence[int], at_least_s: float, at_most_s: float
+) -> None:
     """Run a case without counting it, until the JVMs have little left to compile for it."""
     began_s = now_s = time.monotonic()
-    while now_s < began_s + MAX_WARM_UP_S:
+    while now_s < began_s + at_most_s:
         checked_s, before_s = now_s, sum(map(process.compiler_seconds, pids))
         while now_s < checked_s + COMPILER_CHECK_S:
             next(rounds)
@@ -169,7 +173,7 @@ def _repeat_until_compiled(rounds: Rounds, pids: Sequence[int], at_least_s: floa
         cores = (sum(map(process.compiler_seconds, pids)) - before_s) / (now_s - checked_s)
         if cores < WARM_CORES and now_s >= began_s + at_least_s:
             return
-    say(f"Java still compiles after {MAX_WARM_UP_S:.0f} s")
+    say(f"Java still compiles after {at_most_s:.0f} s")
 
 
 def _discard(cluster: Cluster, clusters: list[Cluster]) -> None:

@@ -46,6 +46,8 @@ class Case:
     """It leaves a cluster too busy to run beside another: each has all its rounds, and stops."""
     without: Sequence[Target] = ()
     """The targets of the suite that cannot do this."""
+    max_warm_up_s: float = 90.0
+    """After this time, a JVM is measured even if it is still compiling."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ Errors: BrokerError if a response contains an error code, OSError if the connect
 import socket
 import threading
 import time
-from collections.abc import Callable, Generator, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from struct import Struct
@@ -22,6 +22,7 @@ from minikafka.protocol import codec, header
 from minikafka.protocol.api.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,
+    CreateTopicsRequestConfig,
     CreateTopicsRequestTopic,
     CreateTopicsResponse,
 )
@@ -105,9 +106,19 @@ class Connection:
         position = 5 if header.has_flexible_response_header(response_class, version) else 4
         return codec.decode(response_class, frame, version, position)[0]
 
-    def create_topic(self, topic: str, partitions: int, replicas: int = 1) -> None:
+    def create_topic(
+        self,
+        topic: str,
+        partitions: int,
+        replicas: int = 1,
+        configs: Mapping[str, str] | None = None,
+    ) -> None:
         """Create a topic, and wait until the leader of each partition serves it."""
         request = create_request(topic, partitions, replicas)
+        request.topics[0].configs = [
+            CreateTopicsRequestConfig(name=name, value=value)
+            for name, value in (configs or {}).items()
+        ]
 
         def is_created() -> bool:
             (result,) = self.ask(request, CreateTopicsResponse).topics
