@@ -16,6 +16,7 @@ from minikafka.broker.transaction.participation import Participation
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.fetch import FetchRequest, ReplicaState
 from minikafka.protocol.api.produce import ProduceRequest, ProduceRequestPartition
+from minikafka.protocol.api.share_fetch import ShareFetchRequestClaim
 from minikafka.protocol.errors import ErrorCode
 
 from ...support.parts import parts_of
@@ -394,3 +395,15 @@ async def test_a_large_share_fetch_ends_in_time(node, work, read_s, size_bytes, 
     for start in range(0, PARTITIONS, count):
         response = await member.client.call(member.fetch_request(min_bytes=min_bytes))
         assert with_records(response) == [*range(start, start + count)]
+
+
+async def test_a_share_fetch_gets_all_records_that_it_claims(node, work):
+    member = await (await Queue.create(node, PARTITIONS)).member("a")
+    await member.fetch()
+    await node.call(wide("jobs", size_bytes=LARGE_BYTES), VERSION)
+    work.read_s = SLOW_S
+    claims = [
+        ShareFetchRequestClaim(topic_id=member.topic_id, partition_index=index, offsets=[0])
+        for index in ALL
+    ]
+    assert with_records(await member.client.call(member.fetch_request(claims=claims))) == [*ALL]
