@@ -19,12 +19,14 @@ from typing import Final, NamedTuple, TypeVar, Unpack
 from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.control import (
     MAX_ELEMENTS,
+    CheckLinks,
     CheckSecurity,
     CheckStorage,
     DescribeSegments,
     DescribeWindows,
     Event,
     Events,
+    LinkReport,
     Movements,
     NodeEvents,
     ReadEvents,
@@ -253,6 +255,14 @@ class Cluster(Client[Running]):
         """
         _, control, timeout_ms = self._require_running()
         return await control.ask(node_id, CheckStorage(), StorageReport, timeout_ms)
+
+    async def link_report(self, node_id: int) -> LinkReport:
+        """Return the running nodes that one node cannot reach within 5 s.
+
+        Raises UnsupportedByCluster unless the node runs minikafka 0.9.0 or later.
+        """
+        _, control, timeout_ms = self._require_running()
+        return await control.ask(node_id, CheckLinks(), LinkReport, timeout_ms)
 
 
 T = TypeVar("T")

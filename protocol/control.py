@@ -7,6 +7,7 @@
     DescribeWindows     ->  Windows              the records in flight of a share group
     CheckSecurity       ->  SecurityReport       what is wrong with the security between nodes
     CheckStorage        ->  StorageReport        damage, repairs and a full disk
+    CheckLinks          ->  LinkReport           the other nodes that this one cannot reach
     Authenticate        ->  Authenticated        one step of SASL
     any request         ->  Refused              an error: name of a Kafka error code, and a message
 
@@ -271,6 +272,26 @@ class StorageReport:
     """Sentences about damaged and unavailable replicas, repairs, and a full disk."""
 
     warnings: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class CheckLinks:
+    """Try to connect to the other nodes that are alive, which may take some seconds."""
+
+
+@dataclass(frozen=True, slots=True)
+class BrokenLink:
+    """Another node, and the HOST:PORT at which it could not be reached."""
+
+    node_id: int
+    address: str
+
+
+@dataclass(frozen=True, slots=True)
+class LinkReport:
+    """The failed connections of one node, by node id. A voter has two ports that can fail."""
+
+    broken: tuple[BrokenLink, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -661,14 +682,14 @@ REQUESTS: Final[Known] = {
     each.__name__: each
     for each in (
         *(DescribeSegments, ReadEvents, ReadNodeEvents, WatchPartition),
-        *(DescribeWindows, CheckSecurity, CheckStorage, Authenticate),
+        *(DescribeWindows, CheckSecurity, CheckStorage, CheckLinks, Authenticate),
     )
 }
 ANSWERS: Final[Known] = {
     each.__name__: each
     for each in (
         *(Segments, Events, NodeEvents, Movements, Windows),
-        *(SecurityReport, StorageReport, Authenticated, Refused),
+        *(SecurityReport, StorageReport, LinkReport, Authenticated, Refused),
     )
 }
 NODE_REQUESTS: Final[Known] = {

@@ -24,7 +24,7 @@ line in the log.
 import asyncio
 import logging
 from bisect import bisect_left
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import field
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -35,6 +35,7 @@ from ...protocol.control import (
     NODE_REQUESTS,
     REQUESTS,
     Authenticate,
+    CheckLinks,
     CheckSecurity,
     CheckStorage,
     DescribeSegments,
@@ -43,6 +44,7 @@ from ...protocol.control import (
     Events,
     Forward,
     Hello,
+    LinkReport,
     Proof,
     ReadEvents,
     ReadNodeEvents,
@@ -110,6 +112,10 @@ MAKE_CLUSTERS = (Authenticate, Hello, Proof, WhoVotes, VoteRequest, RaftFetchReq
 log = logging.getLogger("minikafka.control")
 
 
+async def _no_links() -> LinkReport:
+    return LinkReport(())
+
+
 @dataclass(frozen=True, slots=True)
 class ControlContext:
     """The parts of a node that the control port uses."""
@@ -125,6 +131,7 @@ class ControlContext:
     problems: SecurityProblems = field(default_factory=SecurityProblems)
     describe_windows: Callable[[str], Windows] = lambda group_id: Windows(())
     report_storage: Callable[[], StorageReport] = lambda: StorageReport(())
+    check_links: Callable[[], Awaitable[LinkReport]] = _no_links
     turn: asyncio.Lock = field(default_factory=asyncio.Lock)
     """Held while a client's request is handled, so that there is one at a time."""
 
@@ -324,6 +331,9 @@ async def handle_frame(
         if isinstance(request, Authenticate):
             await _wait_for_turn(context)  # The check of a password must not keep the turn.
             return await access.authenticate(request)
+        if isinstance(request, CheckLinks):
+            await _wait_for_turn(context)  # Nor must the wait for a node that does not respond.
+            return access.refuse_client(request) or await context.check_links()
         async with context.turn:
             refused = access.refuse_client(request)
             response = refused or await _handle_client_request(request, context)

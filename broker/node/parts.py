@@ -33,7 +33,7 @@ from typing import TYPE_CHECKING, cast
 
 from ...hosting.installation import how_to_install
 from ...hosting.system.files import HAS_DEVICE_NAMES
-from ...protocol.control import Forward, RegisterBroker, StorageReport, SupportedFeature
+from ...protocol.control import Forward, LinkReport, RegisterBroker, StorageReport, SupportedFeature
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
 from ...transport.connector import Connector
@@ -400,7 +400,14 @@ class Parts:
             self._problems,
             self.coordinators.describe_windows,
             self._report_storage,
+            self._check_links,
         )
+
+    async def _check_links(self) -> LinkReport:
+        from ..peers.links import check_links  # Imported on use.
+
+        image = self.controller.image
+        return await check_links(self.config, image, self.connector, self.control_connector)
 
     def _report_storage(self) -> StorageReport:
         if self.checkpointer.is_started:

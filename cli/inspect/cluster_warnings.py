@@ -1,8 +1,10 @@
-"""The warnings of `cluster-info` and `doctor`: missing nodes, leaders, replicas, votes; damage."""
+"""The warnings of `cluster-info` and `doctor`: nodes, links, leaders, replicas, votes, damage."""
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
+from itertools import groupby
+from typing import TypeVar
 
 from ...client.admin import AdminClient, BrokerAddress, ClusterDescription, QuorumInfo, TopicInfo
 from ...client.administration.single_copies import single_copy_warnings
@@ -11,9 +13,13 @@ from ...client.errors import KafkaError
 from ...transport.addresses import format_address
 from ..command import Bootstrap
 
+T = TypeVar("T")
+
 QUORUM_TIMEOUT_S = 4.0
 STORAGE_TIMEOUT_S = 2.0
 """This machine need not reach the control ports, so they get little time."""
+LINKS_TIMEOUT_S = 10.0
+"""Longer than a node tries to reach the others (`broker/peers/links.py`)."""
 CONNECT_TIMEOUT_S = 2.0
 MAX_NAMES = 5
 NO_CONTROLLER = (
@@ -82,16 +88,34 @@ def _name(broker: BrokerAddress) -> str:
 
 async def storage_warnings(bootstrap: Bootstrap) -> list[str]:
     """Return what the nodes report about their files, without those that do not answer."""
-    found: dict[int, tuple[str, ...]] = {}
+    reports = await _ask_nodes(bootstrap, Cluster.storage_report, STORAGE_TIMEOUT_S)
+    return [f"node {node_id}: {each}" for node_id, report in reports for each in report.warnings]
+
+
+async def link_warnings(bootstrap: Bootstrap) -> list[str]:
+    """Return a warning for each node that another one cannot reach."""
+    return [
+        f"node {node_id} cannot reach node {other_id} at "
+        f"{' and '.join(each.address for each in links)}: check the network between them"
+        for node_id, report in await _ask_nodes(bootstrap, Cluster.link_report, LINKS_TIMEOUT_S)
+        for other_id, links in groupby(report.broken, lambda link: link.node_id)
+    ]
+
+
+async def _ask_nodes(
+    bootstrap: Bootstrap, get_report: Callable[[Cluster, int], Awaitable[T]], timeout_s: float
+) -> list[tuple[int, T]]:
+    """Return the id and the report of each node that supports the request and answers in time."""
+    found: dict[int, T] = {}
 
     async def ask(cluster: Cluster, node_id: int) -> None:
         with suppress(KafkaError):
-            found[node_id] = (await cluster.storage_report(node_id)).warnings
+            found[node_id] = await get_report(cluster, node_id)
 
     with suppress(KafkaError, TimeoutError):
-        async with asyncio.timeout(STORAGE_TIMEOUT_S), Cluster(**bootstrap.options) as cluster:
+        async with asyncio.timeout(timeout_s), Cluster(**bootstrap.options) as cluster:
             await asyncio.gather(*(ask(cluster, each.id) for each in cluster.brokers))
-    return [f"node {node_id}: {each}" for node_id in sorted(found) for each in found[node_id]]
+    return sorted(found.items())
 
 
 def redundancy_warnings(

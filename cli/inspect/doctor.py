@@ -54,6 +54,7 @@ from ..terminal.table import show
 from .cluster_warnings import (
     NO_CONTROLLER,
     cluster_warnings,
+    link_warnings,
     nodes_down,
     quorum_if_known,
     redundancy_warnings,
@@ -361,7 +362,7 @@ async def _cluster_id(bootstrap: Bootstrap) -> str | None:
 
 
 async def _cluster(bootstrap: Bootstrap) -> list[Finding]:
-    """Check that all partitions have a leader, all voters their vote, and no node has damage."""
+    """Check the leaders of partitions, and the votes, files and links of the nodes."""
     check = "cluster"
     try:
         async with await command.connect_admin(bootstrap, TIMEOUT_MS) as admin:
@@ -375,6 +376,7 @@ async def _cluster(bootstrap: Bootstrap) -> list[Finding]:
     warnings = [*await storage_warnings(bootstrap), *cluster_warnings(cluster, topics, quorum)]
     warnings += redundancy_warnings(cluster, topics, quorum)
     warnings += (f"node {each} is down: start it" for each in down.values())
+    warnings += await link_warnings(bootstrap)
     findings = [warn(check, each) for each in warnings]
     return findings or [ok(check, "every partition has a leader")]
 

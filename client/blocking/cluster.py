@@ -56,6 +56,7 @@ class Cluster:
     share_windows = blocking(cluster.Cluster.share_windows)
     security_report = blocking(cluster.Cluster.security_report)
     storage_report = blocking(cluster.Cluster.storage_report)
+    link_report = blocking(cluster.Cluster.link_report)
     events = iterating(cluster.Cluster.events)
 
 

@@ -381,6 +381,7 @@ scenes(
         "events": first_event,
         "node_events": lambda cluster: cluster.node_events(cluster.brokers[0].id),
         "share_windows": lambda cluster: cluster.share_windows(cluster.brokers[0].id, "g"),
+        "link_report": lambda cluster: cluster.link_report(cluster.brokers[0].id),
         "storage_report": lambda cluster: cluster.storage_report(cluster.brokers[0].id),
         "security_report": lambda cluster: cluster.security_report(cluster.brokers[0].id),
     },

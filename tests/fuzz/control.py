@@ -82,6 +82,8 @@ SOUND: tuple[dict[str, Any], ...] = (
         ],
     },
     {"type": "CheckSecurity"},
+    {"type": "CheckLinks"},
+    {"type": "LinkReport", "broken": [{"node_id": 2, "address": "node-2:9092"}]},
     {"type": "CheckStorage"},
     {"type": "StorageReport", "warnings": ["a"]},
     {"type": "SecurityReport", "warnings": ["a"], "failures": []},

@@ -18,6 +18,7 @@ from minikafka.protocol.acls import AclOperation
 from minikafka.protocol.control import (
     ANSWERS,
     Authenticate,
+    CheckLinks,
     CheckSecurity,
     CheckStorage,
     DescribeSegments,
@@ -52,6 +53,7 @@ OF_CLUSTER = [
     DescribeWindows("workers"),
     CheckSecurity(),
     CheckStorage(),
+    CheckLinks(),
 ]
 OF_TOPIC = [DescribeSegments("orders", 0), WatchPartition("orders", 0)]
 

@@ -1,6 +1,7 @@
 """`minikafka doctor` with a working broker, and with each problem that it reports."""
 
 import json
+import re
 import socket
 import subprocess
 import sys
@@ -10,7 +11,9 @@ import pytest
 
 from minikafka.broker.log import checkpoints
 from minikafka.cli.inspect import doctor
+from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
+from minikafka.testing.cluster import Cluster
 
 from ...support.commands import Command, Outcome
 
@@ -65,6 +68,30 @@ def test_addresses_of_different_clusters_get_a_warning(
     # Neither a broker that is down nor a second name of a broker is another cluster.
     outcome = minikafka("doctor", "-o", "json", "-b", f"{both},localhost:{shared_broker.port}")
     assert "addresses" not in findings_of(outcome)
+
+
+@pytest.mark.slow
+def test_two_nodes_that_cannot_reach_each_other_get_a_warning(minikafka: Command) -> None:
+    """The cluster has no topics, so the two nodes have no traffic between them."""
+
+    def check_cluster() -> list[dict[str, str]]:
+        outcome = minikafka("doctor", "-o", "json", "-b", cluster.bootstrap_servers)
+        assert outcome.status == 0
+        rows = map(json.loads, outcome.out.splitlines())
+        return [row for row in rows if row["check"] == "cluster"]
+
+    # An election on a busy machine must not make one of the two nodes the controller.
+    options = "-c", "controller.quorum.fetch.timeout.ms=5000"
+    with Cluster(*options, has_test_port=True) as cluster:
+        with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
+            pair = sorted(cluster.brokers.keys() - {admin.describe_quorum().leader_id})
+        cluster.cut_link(*pair)
+        for row, (source, target) in zip(check_cluster(), (pair, pair[::-1]), strict=True):
+            assert row["status"] == "warn"
+            assert re.findall(r"node (\d)", row["what"]) == [str(source), str(target)]
+            assert cluster.brokers[target].bootstrap_servers in row["what"]
+        cluster.heal_link(*pair)
+        assert [row["status"] for row in check_cluster()] == ["ok"]
 
 
 def test_a_missing_broker_is_bad_only_if_its_address_was_given(

@@ -1,0 +1,48 @@
+"""Checks which other nodes this node can reach, for `minikafka doctor`.
+
+The controller does not notice a broken link between two nodes that both reach it. The two may not
+notice it either, until one of them needs the other. So the check opens new connections.
+"""
+
+import asyncio
+from collections.abc import Awaitable
+from typing import Final
+
+from ...protocol.control import BrokenLink, LinkReport
+from ...protocol.errors import KafkaError
+from ...transport.addresses import Address, format_address
+from ...transport.connection import Connection
+from ...transport.connector import Connector
+from ...transport.control_connection import ControlConnection
+from ..config.addresses import peer_listener
+from ..config.broker import BrokerConfig
+from ..metadata.image import Image
+from .addresses import peer_address
+
+TIMEOUT_MS: Final = 5000
+
+
+async def check_links(
+    config: BrokerConfig, image: Image, connector: Connector, control_connector: Connector
+) -> LinkReport:
+    """Connect to all other brokers that are alive, and report the attempts that fail."""
+    attempts: list[Awaitable[BrokenLink | None]] = []
+    for node_id in sorted(filter(image.is_alive, image.brokers.keys() - {config.node_id})):
+        if address := peer_address(node_id, image.brokers, config.routes, peer_listener(config)):
+            connecting = connector.connect(*address, timeout_ms=TIMEOUT_MS)
+            attempts.append(_attempt(node_id, address, connecting))
+        # Two followers need each other's control port only when the controller has failed.
+        if address := config.voter_addresses.get(node_id):
+            connecting = control_connector.connect_control(*address, TIMEOUT_MS)
+            attempts.append(_attempt(node_id, address, connecting))
+    return LinkReport(tuple(filter(None, await asyncio.gather(*attempts))))
+
+
+async def _attempt(
+    node_id: int, address: Address, connecting: Awaitable[Connection | ControlConnection]
+) -> BrokenLink | None:
+    try:
+        (await connecting).close()
+    except (KafkaError, OSError):
+        return BrokenLink(node_id, format_address(*address))
+    return None
