@@ -20,12 +20,14 @@ from ...protocol.api.find_coordinator import (
 from ...protocol.errors import ErrorCode
 from ..controller.topics import refuse_coordinator
 from ..coordinator.registry import find_topic_of
-from ..peers.leaders import coordinator_of
+from ..peers.leaders import find_partition_of
+from ..raft.messages import NO_NODE
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.topic_creation import create_topic
 from ..runtime.step_type import Steps
 from ..runtime.steps import collect, finish
+from .shared.cut_off import likely_leader
 from .shared.topics import alive_endpoint
 
 FIRST_VERSION_WITH_KEYS = 4
@@ -85,7 +87,8 @@ def _find(key: str, key_type: int, exchange: Exchange, context: Context) -> Coor
     if refused is not None:
         error, message = refused
         return Coordinator(key=key, error_code=error, error_message=message)
-    broker_id = coordinator_of(context.controller.image, name or "", key)
+    partition = find_partition_of(context.controller.image, name or "", key)
+    broker_id = NO_NODE if partition is None else likely_leader(partition, exchange, context)
     endpoint = alive_endpoint(broker_id, exchange, context)
     if endpoint is None:
         error = ErrorCode.COORDINATOR_NOT_AVAILABLE

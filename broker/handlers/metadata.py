@@ -31,6 +31,7 @@ from ..requests.forwarding import controller_of
 from ..requests.permissions import CLUSTER, CREATE, DESCRIBE, FULL_ACCESS, TOPIC, Access
 from ..runtime.step_type import Steps
 from ..runtime.steps import finish
+from .shared.cut_off import likely_leader
 from .shared.topics import alive_endpoints, auto_create, find_topic, leader_of
 
 ALL_TOPICS_BY_EMPTY_LIST = 0
@@ -117,7 +118,7 @@ def _describe(
     topics: list[MetadataResponseTopic] = []
     for topic in found:
         if isinstance(topic, TopicImage):
-            topics.append((yield from _describe_topic(topic, request, access, context)))
+            topics.append((yield from _describe_topic(topic, request, exchange, context)))
         else:
             topics.append(topic)
     return MetadataResponse(
@@ -174,11 +175,13 @@ def _refuse_missing(name: str, creates: bool, access: Access, context: Context) 
 
 
 def _describe_topic(
-    topic: TopicImage, request: MetadataRequest, access: Access, context: Context
+    topic: TopicImage, request: MetadataRequest, exchange: Exchange, context: Context
 ) -> Steps[MetadataResponseTopic]:
     partitions: list[MetadataResponsePartition] = []
     for index in sorted(topic.partitions):
-        partitions.append(_describe_partition(topic.name, topic.partitions[index], context))
+        partitions.append(
+            _describe_partition(topic.name, topic.partitions[index], exchange, context)
+        )
         yield 1
     return MetadataResponseTopic(
         error_code=ErrorCode.NONE,
@@ -187,7 +190,7 @@ def _describe_topic(
         is_internal=topic.name in INTERNAL_TOPICS,
         partitions=partitions,
         topic_authorized_operations=(
-            access.operations(TOPIC, topic.name)
+            exchange.session.access.operations(TOPIC, topic.name)
             if request.include_topic_authorized_operations
             else OPERATIONS_NOT_REQUESTED
         ),
@@ -195,13 +198,13 @@ def _describe_topic(
 
 
 def _describe_partition(
-    topic: str, partition: PartitionImage, context: Context
+    topic: str, partition: PartitionImage, exchange: Exchange, context: Context
 ) -> MetadataResponsePartition:
     error_code, leader, offline = leader_of(topic, partition, context)
     return MetadataResponsePartition(
         error_code=error_code,
         partition_index=partition.index,
-        leader_id=leader,
+        leader_id=leader if error_code else likely_leader(partition, exchange, context),
         leader_epoch=partition.leader_epoch,
         replica_nodes=list(partition.replicas),
         isr_nodes=list(partition.isr),

@@ -2,7 +2,7 @@
 
 from functools import lru_cache
 
-from ..metadata.image import Image
+from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE
 
 
@@ -15,10 +15,14 @@ def leader_of(image: Image, topic: str, index: int) -> int | None:
 
 def coordinator_of(image: Image, topic: str, key: str) -> int:
     """Return the broker that coordinates a key in an internal topic; NO_NODE if there is none."""
+    partition = find_partition_of(image, topic, key)
+    return NO_NODE if partition is None else partition.leader
+
+
+def find_partition_of(image: Image, topic: str, key: str) -> PartitionImage | None:
+    """Return the partition of a key in an internal topic; None if the topic does not exist."""
     found = image.topics.get(topic)
-    if found is None:
-        return NO_NODE
-    return found.partitions[partition_of(key, len(found.partitions))].leader
+    return None if found is None else found.partitions[partition_of(key, len(found.partitions))]
 
 
 @lru_cache(maxsize=256)
