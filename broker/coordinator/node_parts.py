@@ -74,6 +74,10 @@ class NodeParts:
     def metadata_changed(self) -> None:
         """Count the change, and end the requests to brokers that have lost their partitions."""
         self.metadata_version += 1
+        self.leaders_changed()
+
+    def leaders_changed(self) -> None:
+        """End the requests to other brokers that are useless after a change of leaders."""
         if self._brokers is not None:
             self._brokers.leaders_changed()
 

@@ -349,6 +349,7 @@ class Parts:
             local_coordinator=lambda topic: self.coordinators.by_topic[topic].start(),
         )
         self.controller.listeners.append(lambda _record, _offset: parts.metadata_changed())
+        self.replicas.on_suspended = parts.leaders_changed
         return Coordinators(parts, self.live)
 
     async def _create_topic(self, name: str, configs: Mapping[str, str]) -> None:

@@ -162,7 +162,7 @@ class Brokers:
                     request, response_class, purpose.response_timeout_ms, version
                 )
         except (KafkaError, TimeoutError) as error:
-            replaced = f"another broker has taken over from broker {broker_id}"
+            replaced = f"leadership has changed during the wait for broker {broker_id}"
             reason = error if isinstance(error, KafkaError) else replaced
             if purpose.on_failure is not None:
                 purpose.on_failure(broker_id, reason)

@@ -121,6 +121,8 @@ class ReplicaManager:
         """Called when a partition has a new `isr_proposal` for the controller."""
         self.on_damage: Callable[[Partition], None] = _ignore_partition
         """Called whenever new damage is found in a replica, perhaps during a request."""
+        self.on_suspended: Callable[[], None] = lambda: None
+        """Called when this broker stops leading its partitions, because it has no lease."""
         self.before_append: Callable[[memoryview], None] | None = None
         """A hook for the test kit: called with each batch before it is appended, and may change
         it."""
@@ -462,6 +464,8 @@ class ReplicaManager:
         for partition in list(self.partitions.values()):
             partition.suspend(is_suspended)
             self.changed_role(partition)
+        if is_suspended:
+            self.on_suspended()
 
     def changed_role(self, partition: Partition) -> None:
         """Notify waiting requests that the leader, the leader epoch or the ISR has changed."""

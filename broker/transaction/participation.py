@@ -64,7 +64,8 @@ class Participation:
                 request,
                 AddPartitionsToTxnResponse,
                 answered,
-                lambda: find() == coordinator_id,
+                # Without a lease, the records are refused anyway, and the producer should move on.
+                lambda: find() == coordinator_id and not self._parts.replicas.is_suspended,
             )
         elif is_adding:
             self._local().add_partitions(
