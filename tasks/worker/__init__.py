@@ -14,5 +14,6 @@ scheduler        sends the ticks of schedules
 hook_sender      sends the jobs that call hooks
 receipt_writer   writes the receipts of finished jobs
 topic_writer     the producer of these two
+second_import    warns if the main script was imported again, and has a second queue
 upkeep           sets the configs of topic and group, and deletes finished jobs
 """
