@@ -290,6 +290,8 @@ async def _send(bootstrap: Bootstrap, load: Load, output: str) -> Measurement:
                 future.add_done_callback(partial(on_response, sent_s))
             if index % BATCH_RECORDS == BATCH_RECORDS - 1:
                 await in_flight.settle(MAX_IN_FLIGHT)
+                if in_flight.failed_count:
+                    break  # The rates would include records that were not written.
                 measurement.add(BATCH_RECORDS, BATCH_RECORDS * len(value))
                 _print_window(measurement, perf_counter(), output)
         await in_flight.settle(0)

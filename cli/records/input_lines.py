@@ -27,6 +27,10 @@ READ_BYTES: Final = 128 << 10
 MAX_LINE_BYTES: Final = 16 << 20
 TERMINAL_LINE_BYTES: Final = 4095
 """A terminal of Linux drops the rest of a longer line, and tells no program about it."""
+FOR_BINARY_DATA: Final = (
+    'To write binary data as one record, pass {"value": {"base64": "..."}} with --input-format '
+    "json; --raw accepts any bytes, but ends a record at each newline byte"
+)
 _LF_OR_BINARY: Final = re.compile(rb"[\n\x00-\x08]")
 
 
@@ -94,7 +98,7 @@ async def _in_utf_8(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     if packed := packed_format(start):
         raise Failure(
             f"the input is {packed.name}, not text: unpack it ({packed.unpack} | minikafka "
-            "produce ...), or write its bytes as they are with --raw"
+            f"produce ...). {FOR_BINARY_DATA}"
         )
     encoding = encoding_of(start)
     if encoding in (UTF_8, UTF_8_WITH_MARK):
@@ -111,10 +115,10 @@ async def _in_utf_8(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
         except UnicodeDecodeError as error:
             raise Failure(
                 "the input begins with a UTF-16 byte order mark, but is not valid UTF-16 "
-                f"({error.reason}); to write its bytes as they are, use --raw"
+                f"({error.reason}). {FOR_BINARY_DATA}"
             ) from error
     else:
         raise Failure(
             "the input looks like UTF-16 without a byte order mark: convert it to UTF-8 "
-            f"(iconv -f {encoding} -t utf-8), or write its bytes as they are with --raw"
+            f"(iconv -f {encoding} -t utf-8). {FOR_BINARY_DATA}"
         )

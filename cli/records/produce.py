@@ -9,6 +9,7 @@ The command reads no faster than the cluster writes, so memory is limited to MAX
 and the producer's buffer. Counts go to stderr; the exit status is 1 if a record failed.
 """
 
+import asyncio
 import os
 import sys
 from collections import Counter
@@ -22,6 +23,7 @@ import click
 from ...client.produce.in_flight import InFlight
 from ...client.producer import MAX_REQUEST_BYTES, Acks, CompressionName, Producer
 from ...client.record import ProducerRecord
+from ...hosting.printable import printable
 from ...hosting.system.terminal import shell_quote
 from ...protocol.errors import ErrorCode, error_class
 from .. import command
@@ -29,7 +31,7 @@ from ..command import Bootstrap, acks_option, compression_option
 from ..failure import Failure
 from ..terminal import completion
 from ..terminal.table import counted
-from .input_lines import MAX_LINE_BYTES, byte_lines
+from .input_lines import FOR_BINARY_DATA, MAX_LINE_BYTES, byte_lines
 from .record_format import (
     HOW_TO_CONVERT,
     MAX_JSON_GROWTH,
@@ -44,12 +46,14 @@ from .record_format import (
 
 MAX_IN_FLIGHT: Final = 50_000
 SETTLE_RECORDS: Final = 500
+REPORT_S: Final = 0.4
+"""The time between checks for failed records; it takes up to two checks to find one."""
 MessageTooLarge: Final = error_class(ErrorCode.MESSAGE_TOO_LARGE)
 
 NO_DELIMITER: Final = "without the key delimiter: written as records without a key"
 NOT_UTF_8: Final = (
     "not in UTF-8: written unchanged. Next time, convert the input first "
-    f"({HOW_TO_CONVERT}), or use --raw for binary data"
+    f"({HOW_TO_CONVERT}). {FOR_BINARY_DATA}"
 )
 HAS_CR: Final = (
     "with a carriage return inside: written unchanged. If it should end a line, convert the input "
@@ -150,7 +154,7 @@ def produce(
     delimiter becomes a record without a key.
 
     Text in UTF-16 is converted to UTF-8; a byte order mark and the \\r of \\r\\n are removed. In an
-    input without any \\n, \\r ends a line. --raw turns this off.
+    input without any \\n, \\r ends a line. --raw turns this off, but each \\n still ends a record.
 
     With --input-format json, records keep their key, value, headers, timestamp and partition, and
     without TOPIC also their topic. The command stops at the first invalid line.
@@ -222,33 +226,64 @@ async def _produce(bootstrap: Bootstrap, task: Task, descriptor: int) -> None:
     problems: list[str] = []
     await command.check_advertised(bootstrap)
     task = await _with_schemas(bootstrap, task)
+    warnings = Counter[str]()
+    reporting = asyncio.create_task(_report_failures(in_flight))
     try:
         async with await command.connect(producer):
             try:
-                await _send_lines(producer, task, descriptor, in_flight)
+                await _send_lines(producer, task, descriptor, in_flight, warnings)
             except Failure as error:
                 problems.append(error.message)
             await in_flight.settle(0)
+    except BaseException:  # Ctrl-C, or an error that has a message of its own
+        in_flight.count_out_of_order()
+        if in_flight.failed_count:
+            _warn(_failures(in_flight.failed_count, in_flight.first_error))
+        raise
     finally:
-        in_flight.count_answered()
+        reporting.cancel()
+        for warning, count in warnings.items():
+            click.echo(f"{counted(count, 'line')} {warning}", err=True)
         # With acks 0, the broker does not respond.
         result = "acknowledged" if task.acks else "sent"
         click.echo(f"{counted(in_flight.acknowledged_count, 'record')} {result}", err=True)
-    if in_flight.first_error is not None:
-        is_too_large = isinstance(in_flight.first_error, MessageTooLarge)
-        remedy = "; see --max-request-bytes" if is_too_large else ""
-        failed = counted(in_flight.failed_count, "record")
-        problems.append(f"{failed} failed: {in_flight.first_error}{remedy}")
+    if in_flight.failed_count:
+        problems.append(_failures(in_flight.failed_count, in_flight.first_error))
     if problems:
         raise Failure(". ".join(problems)) from in_flight.first_error
 
 
-async def _send_lines(producer: Producer, task: Task, descriptor: int, in_flight: InFlight) -> None:
+async def _report_failures(in_flight: InFlight) -> None:
+    """Warn of failed records while the command runs: the input of `tail -f` never ends."""
+    reported_count = 0
+    while True:
+        acknowledged_count = in_flight.acknowledged_count
+        await asyncio.sleep(REPORT_S)
+        # While acknowledgements flow, the sender counts failures too, and at a lower cost.
+        if in_flight.acknowledged_count == acknowledged_count:
+            in_flight.count_out_of_order()
+        if in_flight.failed_count > reported_count:
+            reported_count = in_flight.failed_count
+            _warn(f"so far, {_failures(reported_count, in_flight.last_error)}")
+
+
+def _failures(count: int, error: BaseException | None) -> str:
+    remedy = "; see --max-request-bytes" if isinstance(error, MessageTooLarge) else ""
+    return f"{counted(count, 'record')} failed: {error}{remedy}"
+
+
+def _warn(text: str) -> None:
+    click.echo(f"warning: {printable(text)}", err=True)
+
+
+async def _send_lines(
+    producer: Producer, task: Task, descriptor: int, in_flight: InFlight, warnings: Counter[str]
+) -> None:
     """Send the records; raises Failure at the first line that is invalid."""
     is_json = task.input_format == "json"
     has_json = is_json or any(task.schemas)
     max_bytes = max(MAX_LINE_BYTES, MAX_JSON_GROWTH * task.max_request_bytes if has_json else 0)
-    number, warnings = 0, Counter[str]()
+    number = 0
     async for line in byte_lines(descriptor, is_raw=task.is_raw, max_bytes=max_bytes):
         number += 1
         if has_json and not line.strip():
@@ -265,8 +300,6 @@ async def _send_lines(producer: Producer, task: Task, descriptor: int, in_flight
             raise Failure(stop if has_json else str(error)) from error
         if number % SETTLE_RECORDS == 0:
             await in_flight.settle(MAX_IN_FLIGHT)
-    for warning, count in warnings.items():
-        click.echo(f"{counted(count, 'line')} {warning}", err=True)
 
 
 def _from_text(line: bytes, task: Task, warnings: Counter[str]) -> ProducerRecord:

@@ -2,8 +2,8 @@
 
     add -> [delivery, delivery, delivery] -> count_answered -> acknowledged_count, failed_count
 
-Deliveries are counted in the order of `add`, so the n-th one counted is the n-th record sent. A
-caller that calls `settle` with a limit bounds the memory.
+Deliveries are counted in the order of `add`, so the n-th one counted is the n-th record sent,
+unless `count_out_of_order` is used. A caller that calls `settle` with a limit bounds the memory.
 """
 
 import asyncio
@@ -21,6 +21,7 @@ class InFlight:
         self.acknowledged_count = 0
         self.failed_count = 0
         self.first_error: BaseException | None = None
+        self.last_error: BaseException | None = None
         self._deliveries: deque[Delivery] = deque()
 
     @property
@@ -36,6 +37,7 @@ class InFlight:
         """Count a record that could not be written."""
         self.failed_count += 1
         self.first_error = self.first_error or error
+        self.last_error = error
 
     def count_answered(self) -> None:
         """Count the oldest records, up to the first without a response."""
@@ -46,6 +48,11 @@ class InFlight:
                 self.acknowledged_count += 1
             else:
                 self.fail(error)
+
+    def count_out_of_order(self) -> None:
+        """Count all records that have a response, also those behind one that still waits."""
+        self._deliveries = deque(sorted(self._deliveries, key=Delivery.done, reverse=True))
+        self.count_answered()
 
     async def settle(self, limit: int) -> None:
         """Wait until at most `limit` records are without a response, and count the others."""

@@ -77,6 +77,13 @@ def test_consume_stops_at_the_first_end_of_a_topic_that_is_being_written(
     assert json.loads(outcome.out)["records"] < 100
 
 
+def test_producing_stops_when_records_are_refused(on_broker: Command) -> None:
+    on_broker("topic", "create", "keyed-bench", "-c", "cleanup.policy=compact")
+    outcome = on_broker("bench", "produce", "--topic", "keyed-bench", "--records", str(10**10))
+    assert outcome.status == 1
+    assert "compact" in outcome.err
+
+
 def test_consuming_an_empty_topic_fails_with_a_remedy(on_broker: Command) -> None:
     on_broker("topic", "create", "hollow")
     outcome = on_broker("bench", "consume", "--topic", "hollow")

@@ -1,8 +1,10 @@
 """`minikafka produce` and `minikafka consume` against a real broker."""
 
+import base64
 import errno
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -354,6 +356,32 @@ def test_ctrl_c_stops_produce_after_delivering_the_lines_it_has_read(on_broker: 
         assert produce.wait(DEADLINE_S) == 130
         assert produce.stderr is not None
         assert produce.stderr.read() == b"1 record acknowledged\n"
+
+
+@pytest.mark.posix
+def test_produce_reports_refused_records_while_its_input_is_open_and_after_ctrl_c(
+    on_broker: Command,
+) -> None:
+    on_broker("topic", "create", "keyed", "-c", "cleanup.policy=compact")
+    with _started("produce", "keyed", "--key-delimiter", ":", "--max-request-bytes", "500") as run:
+        for line, reason in ((b"no key", b"compact"), (b"k:" + b"v" * 600, b"--max-request-bytes")):
+            run.stdin.write(line + b"\n")
+            run.stdin.flush()
+            assert reason in run.stderr.readline()
+        run.send_signal(signal.SIGINT)
+        assert run.wait(DEADLINE_S) == 130
+        counts = re.findall(rb"(\d+) (records failed|line|records ack)", run.stderr.read())
+        assert [int(count) for count, _ in counts] == [2, 1, 0]
+
+
+def test_the_advice_for_a_binary_file_writes_one_record(on_broker: Command, tmp_path: Path) -> None:
+    data = b"\x1f\x8b\x08\n\xff\n"
+    advice = on_broker("produce", "whole", "--file", _file(tmp_path, data)).err
+    encoded = base64.b64encode(data).decode()
+    file = _file(tmp_path, re.search(r"\{.*\}", advice)[0].replace("...", encoded).encode())
+    on_broker("produce", "whole", "--file", file, "--input-format", "json")
+    out = on_broker("consume", "whole", "--exit-at-end", "-o", "json").out
+    assert json.loads(out)["value"] == {"base64": encoded}
 
 
 @contextmanager
