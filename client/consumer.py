@@ -217,7 +217,13 @@ class Consumer(Client[ConsumerSession]):
         commit_ms = auto_commit_interval_ms if enable_auto_commit else None
         assignors = _assignors(partition_assignment_strategy)
         group = GroupSettings(
-            member, assignors, commit_ms, protocol, group_remote_assignor, random or SystemRandom()
+            member,
+            assignors,
+            commit_ms,
+            protocol,
+            group_remote_assignor,
+            random or SystemRandom(),
+            commits_starts=enable_auto_commit,
         )
         self._settings = SessionSettings(fetcher_settings, group, default_api_timeout_ms)
         self._max_poll_records = max_poll_records

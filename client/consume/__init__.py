@@ -4,9 +4,11 @@ session           a running consumer: connects the other parts, and follows its 
 subscription      the partitions that it reads, and their fetched records
 positions         where reading starts: at the committed offset, or as `auto_offset_reset` says
 first_assignment  remembers end offsets and seeks from before a member has partitions
+unread            remembers where "latest" starts in partitions that a member gets later
 fetcher           fetches ahead from all brokers; resets the position after OFFSET_OUT_OF_RANGE
 truncation        detects that records which were read have disappeared (KIP-320)
 commits           commits offsets, on request or at intervals
+start_commits     commits where a new group starts, or warns that the program has not
 idle_members      warns of a consumer in this process that holds up its group
 feed              what only a worker needs of it
 """

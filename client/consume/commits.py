@@ -113,6 +113,15 @@ class Commits:
         await self._wait_for_background(timeout_ms)
         await self._commit_quietly(self._uncommitted(), deadline_ms)
 
+    async def try_once(self, offsets: Callable[[], CommittedOffsets], timeout_ms: int) -> None:
+        """Commit what `offsets` returns after the earlier commits; raises during a rebalance."""
+        deadline_ms = self._network.now_ms() + timeout_ms
+        async with self._lock:
+            commit = Commit(offsets(), self._subscription.topic_id_of)
+            if commit.offsets and (error := await self._commit_once(commit, deadline_ms)):
+                raise error
+        self._note_stored(commit)
+
     def close(self) -> None:
         """Cancel the commit in the background."""
         if self._background is not None:
@@ -160,6 +169,9 @@ class Commits:
                 pause_ms = self._network.settings.retry_backoff_ms
                 until_ms = min(deadline_ms, self._network.now_ms() + pause_ms)
                 await self._network.changed.wait(until_ms)
+        self._note_stored(commit)
+
+    def _note_stored(self, commit: Commit) -> None:
         if commit.replaced:
             subject = _subject(commit.replaced)
             log.warning("%s not committed: the topic was deleted and created again", subject)

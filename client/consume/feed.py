@@ -29,6 +29,8 @@ class PartitionFeed(Feed):
         """The topics of the worker's dead letters, which no pattern selects."""
         self.restarts_replaced = True
         """False if the worker calls `restart` itself, after it has dropped the old records."""
+        self.commits_starts = False
+        """Whether the consumer still commits a new group's start after `hand_over`."""
         self.on_expired: Callable[[int], None] | None = None
         """Gets the number of records that were deleted before they were read."""
         self.expects_deletions = False
@@ -57,7 +59,11 @@ class PartitionFeed(Feed):
             settings.group.member, holds_partitions=self._holds_partitions, hold_ms=self._hold_ms
         )
         group = replace(
-            settings.group, member=member, auto_commit_interval_ms=None, warns_of_idle_members=False
+            settings.group,
+            member=member,
+            auto_commit_interval_ms=None,
+            warns_of_idle_members=False,
+            commits_starts=self.commits_starts,
         )
         return replace(settings, group=group)
 
@@ -157,6 +163,10 @@ class PartitionFeed(Feed):
     def start_of(self, partition: TopicPartition) -> OffsetAndMetadata | None:
         """Return the commit at which reading has started; None after a seek."""
         return self._subscription.state(partition).start
+
+    def needs_commit(self, partition: TopicPartition) -> bool:
+        """Return whether the partition started without a commit, and would start later again."""
+        return self._subscription.state(partition).needs_commit
 
     def is_unchecked(self, partition: TopicPartition) -> bool:
         """Return whether the position still awaits its first check for truncation (KIP-320)."""

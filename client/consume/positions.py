@@ -7,7 +7,8 @@
 That is the offset committed by its group, or else the offset for the time that auto_offset_reset
 gives. Lookups run in the background whenever a partition has no position. They are repeated after
 retriable errors, and when the consumer has raised that a permission is missing. The partitions keep
-any other error until the user seeks. For the first partitions of a member, see `first_assignment`.
+any other error until the user seeks. For the first partitions of a member, see `first_assignment`,
+and for later ones `unread`.
 
 A topic that is deleted and created again has another id. Its partitions are then `replaced`: none
 is fetched until `restart`, which looks their positions up again. All records of the new topic are
@@ -37,6 +38,7 @@ from ..record import OffsetAndMetadata
 from .first_assignment import FirstAssignment, LogEnd, Start
 from .subscription import PartitionState, Subscription
 from .truncation import leader_epoch
+from .unread import UnreadPartitions
 
 log = logging.getLogger(__name__)
 
@@ -86,6 +88,9 @@ class Positions:
         self.starts: dict[TopicPartition, tuple[bytes, OffsetAndMetadata]] = {}
         """Topic id and offset to use once in place of auto_offset_reset."""
         self.first_assignment = FirstAssignment()
+        self.unread = UnreadPartitions()
+        self.on_found: Callable[[], None] | None = None
+        """Is called after each lookup in the background."""
         self.on_skipped: Callable[[int], None] | None = None
         """Gets the number of offsets that a partition has skipped, because they were deleted."""
         self.expects_deletions = False
@@ -96,6 +101,7 @@ class Positions:
         self._settings = settings
         self._on_update = on_update
         self._in_progress: set[_Asked] = set()
+        self._uncommitted: list[PartitionState] = []
 
     @property
     def starts_at_end(self) -> bool:
@@ -104,7 +110,7 @@ class Positions:
 
     async def note_ends(self, names: Iterable[TopicPartition]) -> None:
         """Look up the end offsets for the first assignment, for at most LEADER_WAIT_MS."""
-        first, network = self.first_assignment, self._network
+        first, unread, network = self.first_assignment, self.unread, self._network
         topic_ids = {name: network.metadata.topic_id(name.topic) for name in names}
         try:
             found = await list_offsets(
@@ -117,12 +123,21 @@ class Positions:
         except (KafkaError, ValueError):
             # Most groups have committed offsets. For the others, the usual lookup reports errors.
             return
-        first.note_ends(
-            {
-                name: LogEnd(topic_ids[name], end.offset, end.leader_epoch)
-                for name, end in found.items()
-            }
-        )
+        ends = {
+            name: LogEnd(topic_ids[name], end.offset, end.leader_epoch)
+            for name, end in found.items()
+        }
+        first.note_ends(ends)
+        unread.note_ends(ends)
+
+    def take_uncommitted(self) -> list[PartitionState]:
+        """Return the partitions whose start is known and should be committed, each only once."""
+        if not self._uncommitted:
+            return []
+        assigned = self._subscription.partitions
+        states = [each for each in self._uncommitted if assigned.get(each.name) is each]
+        self._uncommitted = [each for each in states if each.position is None]
+        return [each for each in states if each.position is not None]
 
     def begin(self, new: list[PartitionState]) -> None:
         """Schedule the lookups for newly assigned partitions."""
@@ -303,9 +318,14 @@ class Positions:
         self, states: list[PartitionState], found: Mapping[TopicPartition, OffsetAndMetadata]
     ) -> None:
         not_moved: list[str] = []
+        reset_to = self._settings.reset_to
+        is_moving = reset_to is not None and reset_to() != EARLIEST
         for state in states:
             committed, first = found.get(state.name), self.first_assignment.take(state.name)
             topic_id, start = self.starts.pop(state.name, (None, OffsetAndMetadata(0)))
+            if committed is None and is_moving:
+                state.has_moving_start = first.seek_time is None
+                self._uncommitted.append(state)
             if committed is not None:
                 state.set_position(committed.offset, committed.leader_epoch)
                 state.committed, state.start = committed.offset, committed
@@ -325,8 +345,12 @@ class Positions:
             )
 
     def _start_as_noted(self, state: PartitionState, start: Start) -> None:
-        """Start a partition without a committed offset, as noted before the first assignment."""
+        """Start a partition without a committed offset, as noted before it was assigned."""
         seek_time, end = start
+        if seek_time is None and self.starts_at_end:
+            end = end or self.unread.end_of(state.name)
+            if self.unread.is_added(state.name, self._network.now_ms()):
+                seek_time = EARLIEST
         if end is not None and seek_time != EARLIEST:
             if end.topic_id == state.topic_id or ZERO_UUID in (end.topic_id, state.topic_id):
                 state.set_position(end.offset, end.leader_epoch, end.leader_epoch)
@@ -402,6 +426,8 @@ class Positions:
         self._in_progress.difference_update(asked)
         if (error := task_error(task, "the consumer cannot look up offsets")) is not None:
             self._fail([state for state, _ in asked], error)
+        if self.on_found is not None:
+            self.on_found()
         self._on_update()
 
     def _fail(self, states: list[PartitionState], error: KafkaError) -> None:

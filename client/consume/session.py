@@ -41,10 +41,12 @@ from ..network.reactions import METADATA
 from ..network.requests import EARLIEST, LATEST
 from .commits import Commits
 from .fetcher import Fetcher, FetcherSettings
-from .first_assignment import FirstAssignment
+from .first_assignment import HANDOVER_MS, FirstAssignment
 from .idle_members import LocalMember
 from .positions import LEADER_WAIT_MS
+from .start_commits import StartCommits
 from .subscription import PartitionState, Subscription, TopicSelection
+from .unread import UnreadPartitions
 
 log = logging.getLogger(__name__)
 
@@ -98,6 +100,8 @@ class GroupSettings:
     """For member ids. They must differ even in processes that are forks of each other."""
     warns_of_idle_members: bool = True
     """False for the consumer of a worker, which the program neither reads nor closes itself."""
+    commits_starts: bool = False
+    """Whether the consumer commits where it starts in a partition; see `start_commits`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,6 +128,8 @@ class ConsumerSession:
         self._subscription = subscription
         self._settings = settings
         self._selection: TopicSelection | None = None
+        self._first_fresh_request = 0
+        """The number of the first metadata request since the topics were selected."""
         group_id = settings.group.member.group_id
         if group_id is not None:
             self.coordinator = Coordinator(network, group_id)
@@ -150,7 +156,8 @@ class ConsumerSession:
         else:
             network.track(name.topic for name in self._subscription.partitions)
         self._find_positions(self._subscription.partitions.values())
-        network.on_change.append(self._update_topics)
+        # First, so that added partitions are noted before the group's leader assigns them.
+        network.on_change.insert(0, self._update_topics)
         positions = self.fetcher.positions
         if self.group is None:
             await positions.find()
@@ -162,6 +169,10 @@ class ConsumerSession:
 
     def select(self, selection: TopicSelection, listener: RebalanceListener | None) -> None:
         """Change the subscribed topics and the listener."""
+        if self.group is not None:
+            # In older metadata, partitions may be missing that would then seem to be added.
+            self._first_fresh_request = self.network.metadata.last_request + 1
+            self.network.request_refresh()
         self._select(selection, listener)
         if self.awaits_first_assignment and self.fetcher.positions.starts_at_end:
             self.network.start_task(self._note_ends)
@@ -243,6 +254,7 @@ class ConsumerSession:
     def _read(self, names: Iterable[TopicPartition]) -> None:
         self._selection = None
         self.fetcher.positions.first_assignment = FirstAssignment()
+        self.fetcher.positions.unread.keep_only(())
         names = list(names)
         self.network.track(name.topic for name in names)
         self._find_positions(self._subscription.assign(names))
@@ -290,7 +302,11 @@ class ConsumerSession:
             else:
                 self.fetcher.updated.fire()  # A waiting call raises this error.
         if self.group is not None:
-            self.group.subscribe(selection.select(self.network.metadata.topics))
+            subscribed = selection.select(self.network.metadata.topics)
+            self.fetcher.positions.unread.keep_only(set(subscribed))
+            self.group.subscribe(subscribed)
+            if self.network.metadata.last_answered >= self._first_fresh_request:
+                self.group.note_partitions(subscribed)
             return
         selected = selection.partitions(self.network.metadata.topics)
         read = self._subscription.partitions
@@ -350,6 +366,14 @@ class GroupSession:
         self.commits = Commits(
             network, coordinator, subscription, self.identity, self._on_commit_refused
         )
+        commits = self.commits if settings.commits_starts else None
+        self._starts = StartCommits(
+            network, coordinator, subscription, fetcher, commits, timeout_ms
+        )
+        # Before an added partition is read, the leader has to notice it, and all members to poll.
+        assign_ms = network.settings.metadata_max_age_ms + settings.member.max_poll_interval_ms
+        fetcher.positions.unread = UnreadPartitions(None if commits else assign_ms + HANDOVER_MS)
+        fetcher.positions.on_found = self._on_positions_found
         self._change: Change | None = None
         """The change of the assignment that has begun, until the partitions are assigned."""
         self._changing: asyncio.Task[None] | None = None
@@ -370,12 +394,31 @@ class GroupSession:
                 self._new_member(),
                 self._interrupt,
                 self._positions,
+                self._starts.assignable_topics if self._settings.protocol == "classic" else None,
             )
             self._driver.start()
             if self._settings.warns_of_idle_members:
                 self._local = LocalMember(self._network, self._driver.member, self._positions)
         effects = self._driver.member.subscribe(topics, self._network.now_ms())
         self._driver.perform(effects)
+
+    def note_partitions(self, topics: Sequence[str]) -> None:
+        """Look for partitions that were added to these subscribed topics."""
+        known, unread = self._network.metadata.topics, self._fetcher.positions.unread
+        for name in topics:
+            if name in known:
+                added = unread.note_topic(known[name], self._network.now_ms())
+                self._starts.commit_added(added, self._offer_added)
+
+    def _on_positions_found(self) -> None:
+        # A listener, or a program that has called `assign`, may check for committed offsets and
+        # then seek. So their starts wait for the next poll.
+        if self._driver is not None and self._changing is None:
+            self._starts.commit_found()
+
+    def _offer_added(self) -> None:
+        if self._driver is not None:
+            self._driver.metadata_changed()
 
     def set_heartbeat_interval(self, interval_ms: int | None) -> None:
         """Change the interval of a classic member; None stands for that of the options."""
@@ -396,8 +439,9 @@ class GroupSession:
     async def poll(self, deadline_ms: int | None) -> bool:
         """Apply changes of the assignment; return False if that takes until the deadline.
 
-        The consumer must not hand out records after False. Raises the error that keeps the member
-        out of the group, and exceptions of the listener.
+        Also returns False while a start is being committed. The consumer must not hand out records
+        after False. Raises the error that keeps the member out of the group, and exceptions of the
+        listener.
         """
         now_ms = self._network.now_ms()
         if self._local is not None:
@@ -422,7 +466,8 @@ class GroupSession:
         if self._commit_at_ms is not None and now_ms >= self._commit_at_ms:
             self.begin_auto_commit()
             self._schedule_commit(self._settings.auto_commit_interval_ms or 0)
-        return True
+        self._starts.commit_found()
+        return not self._starts.delays_records
 
     def leaving(self) -> set[TopicPartition]:
         """Return the partitions that the group has withdrawn, and this member still holds."""
@@ -466,8 +511,11 @@ class GroupSession:
         try:
             await self._end_change()
             await self._give_up_all(commits=commits)
+            if self._driver is not None:
+                await self._starts.warn_of_uncommitted(self._subscription.partitions)
         finally:
             driver, self._driver, self._change = self._driver, None, None
+            self._starts.close()
             self.commits.close()
             if driver is not None:
                 await driver.close()
@@ -493,6 +541,7 @@ class GroupSession:
     async def _give_up_all(self, *, commits: bool) -> None:
         """Commit, and call the listener for all partitions; errors of the commit are logged."""
         if commits:
+            await self._starts.wait_for_starts(self._subscription.partitions)
             await self._auto_commit()
         # The listener may unsubscribe, and so call this method again.
         listener, self.listener = self.listener, None
@@ -544,6 +593,7 @@ class GroupSession:
     async def _assign(self, change: Change, driver: _Driver) -> None:
         first, states = self._fetcher.positions.first_assignment, self._subscription.partitions
         first.forget(name for name, state in states.items() if not state.wants_committed)
+        self._fetcher.positions.unread.forget(name for name in states if states[name].was_read)
         if change.lost:
             self._subscription.assign(())  # drops the positions, which may be out of date
         if change.is_assignment:
@@ -563,9 +613,11 @@ class GroupSession:
         if change.lost and self.listener is not None:
             await call_listener(self.listener.on_partitions_lost, set(change.lost))
         if change.revoked:
+            await self._starts.wait_for_starts(change.revoked)
             await self._auto_commit()
             if self.listener is not None:
                 await call_listener(self.listener.on_partitions_revoked, set(change.revoked))
+        await self._starts.warn_of_uncommitted([*change.lost, *change.revoked])
 
     def _schedule_commit(self, interval_ms: int) -> None:
         """Schedule the next auto-commit: interrupt the consumer at that time, so that it polls."""

@@ -112,7 +112,9 @@ class Subscription:
         """Set the position; raises ValueError for a partition that is not assigned."""
         if offset < 0:
             raise ValueError(f"offset {offset} is negative: use seek_to_beginning or seek_to_end")
-        self.state(name).set_position(offset, epoch)
+        state = self.state(name)
+        state.set_position(offset, epoch)
+        state.has_moving_start = False  # A program that seeks may store its offsets elsewhere.
         self.interrupt()
 
     def pause(self, names: Iterable[TopicPartition]) -> None:
@@ -154,6 +156,7 @@ class Subscription:
     def note_records(self, state: "PartitionState") -> None:
         """Note that the user gets records of this partition."""
         self._returned_ids[state.name] = state.topic_id
+        state.was_read = True
 
     def is_successor(self, state: "PartitionState") -> bool:
         """Return whether this consumer has read an earlier topic with the same name."""
@@ -187,6 +190,7 @@ class PartitionState:
         "decoding",
         "error",
         "fetch_offset",
+        "has_moving_start",
         "high_watermark",
         "is_in_flight",
         "is_paused",
@@ -204,6 +208,7 @@ class PartitionState:
         "start",
         "topic_id",
         "wants_committed",
+        "was_read",
     )
 
     def __init__(self, name: TopicPartition) -> None:
@@ -226,6 +231,10 @@ class PartitionState:
         """Whether to start at the offset that the group has committed, if there is one."""
         self.committed: int | None = None
         """The committed offset, as far as this consumer knows."""
+        self.has_moving_start = False
+        """Whether auto_offset_reset chose the start, and would choose a later one next time."""
+        self.was_read = False
+        """Whether the user has got records since the partition was assigned."""
         self.start: OffsetAndMetadata | None = None
         """The commit at which reading has started; None if the position was set otherwise since."""
         self.batches: deque[tuple[bytes, BatchHeader, bool]] = deque()
@@ -261,6 +270,11 @@ class PartitionState:
         """Return the offset of the next record to hand out; None if it is unknown."""
         decoding = self.decoding
         return decoding.position if isinstance(decoding, Loan) else self.decode_offset
+
+    @property
+    def needs_commit(self) -> bool:
+        """Return whether the next owner may skip records, as far as this consumer knows."""
+        return self.has_moving_start and self.committed is None
 
     @property
     def is_drained(self) -> bool:

@@ -11,7 +11,7 @@ import asyncio
 import contextlib
 import logging
 from asyncio.tasks import sleep
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Final, Generic, TypeVar, cast
 
@@ -22,6 +22,7 @@ from ...protocol.api.sync_group import SyncGroupRequest
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.schema import schema_of
 from ..lifecycle.tasks import BackgroundTask, TaskFunction, task_error
+from ..network.metadata import TopicInfo
 from ..network.network import CONNECT_MS, Lane, Network, Wakeup
 from ..network.reactions import Reaction
 from .classic_member import ClassicMember
@@ -59,16 +60,19 @@ class MembershipDriver(Generic[M]):
         member: M,
         on_notify: Callable[[], None],
         progress: Callable[[], object],
+        topics: Callable[[], Mapping[str, TopicInfo]] | None = None,
     ) -> None:
         """Call `on_notify` when the user has to poll.
 
-        `progress` returns a value that changes with each record that the user takes.
+        `progress` returns a value that changes with each record that the user takes. `topics`
+        returns the metadata for the member; by default, that of the network.
         """
         self.member = member
         self._network = network
         self._coordinator = coordinator
         self._on_notify = on_notify
         self._progress = progress
+        self._topics = topics or (lambda: network.metadata.topics)
         self._last_progress: object = None
         self._blocked_ms = self._unblocked_at_ms = 0
         self._wakeup = Wakeup(network.loop)
@@ -76,8 +80,8 @@ class MembershipDriver(Generic[M]):
 
     def start(self) -> None:
         """Start to call the member's `tick` whenever it is due."""
-        self._network.on_change.append(self._metadata_changed)
-        self._metadata_changed()
+        self._network.on_change.append(self.metadata_changed)
+        self.metadata_changed()
         self._begin(self._run)
         self._begin(self._watch_loop)
 
@@ -106,7 +110,7 @@ class MembershipDriver(Generic[M]):
 
     async def close(self) -> None:
         """Stop, and leave the group; waits up to LEAVE_TIMEOUT_MS for the response."""
-        self._network.on_change.remove(self._metadata_changed)
+        self._network.on_change.remove(self.metadata_changed)
         effects = self.member.leave()
         for task in self._tasks:
             task.stop()
@@ -153,7 +157,7 @@ class MembershipDriver(Generic[M]):
         response = await self._response_to(effect.request, self._timeout_ms(effect.request))
         self.perform(self.member.responded(effect.number, response, self._network.now_ms()))
         if isinstance(effect.request, SyncGroupRequest):
-            self._metadata_changed()  # A leader ignores changes while it sends its assignment.
+            self.metadata_changed()  # A leader ignores changes while it sends its assignment.
 
     async def _response_to(self, request: object, timeout_ms: int) -> Any:
         """Send a request to the coordinator; return the response or the KafkaError."""
@@ -207,14 +211,12 @@ class MembershipDriver(Generic[M]):
             if not await network.changed.wait(deadline_ms):
                 break
         # The generation may have changed since the request: use its topics and the latest metadata.
-        self.perform(
-            member.counts_found(member.partition_counts(metadata.topics), network.now_ms())
-        )
-        self._metadata_changed()
+        self.perform(member.counts_found(member.partition_counts(self._topics()), network.now_ms()))
+        self.metadata_changed()
 
-    def _metadata_changed(self) -> None:
-        network = self._network
-        if effects := self.member.metadata_changed(network.metadata.topics, network.now_ms()):
+    def metadata_changed(self) -> None:
+        """Pass the current topics to the member."""
+        if effects := self.member.metadata_changed(self._topics(), self._network.now_ms()):
             self.perform(effects)
 
     def _begin(self, work: TaskFunction) -> None:

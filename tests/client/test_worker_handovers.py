@@ -29,7 +29,7 @@ def expel(topic: Topic) -> None:
 async def test_jobs_that_block_beyond_the_session_are_committed(topic, kind, caplog, monkeypatch):
     monkeypatch.setattr(driver, "PULSE_MS", 10)
     monkeypatch.setattr(driver, "BLOCKED_MS", 50)
-    monkeypatch.setattr(source, "RETURN_COMMIT_S", DEADLINE_S)
+    monkeypatch.setattr(source, "URGENT_COMMIT_S", DEADLINE_S)
     calls = []
 
     async def handle(record) -> None:

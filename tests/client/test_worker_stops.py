@@ -88,12 +88,12 @@ async def test_a_worker_waits_for_a_slow_commit_and_warns_of_one_that_hangs(
         del durations_s[0]
 
     durations_s = [0.01, 3600]
-    monkeypatch.setattr(source, "RETURN_COMMIT_S", DEADLINE_S)
+    monkeypatch.setattr(source, "URGENT_COMMIT_S", DEADLINE_S)
     monkeypatch.setattr(source, "LAST_COMMIT_S", 0.01)
     await topic.create([])
     async with Worker(topic.consumer("assign"), print, stop_timeout_s=0.01) as worker:
         with mock.patch.object(worker._source._commits, "finish", commit):
-            await worker._source._commit_returned()
+            await worker._source._commit_first()
             assert durations_s == [3600]
             await worker.run(until=lambda _: True)
     assert "stop_timeout_s" in caplog.text

@@ -56,8 +56,8 @@ from .handovers import Handovers
 from .ledger import MAX_UNCOMMITTED, OffsetWork, Output, WorkLedger
 from .transactions import WorkTransactions
 
-RETURN_COMMIT_S: Final = 1.0
-"""How long handlers wait for the commit of earlier work when a lost partition comes back."""
+URGENT_COMMIT_S: Final = 1.0
+"""How long handlers wait for the commit of a start, or of a lost partition that came back."""
 
 
 class PartitionSource:
@@ -82,6 +82,7 @@ class PartitionSource:
         if (letters := settings.dead_letter_topic) is not None:
             self.feed.own_topics |= {letters, letters + LOG_SUFFIX}
         self.feed.restarts_replaced = False
+        self.feed.commits_starts = not settings.exactly_once
         self.feed.on_expired = self._count_expired
         keep = ledger.keep if settings.exactly_once else None
         self.dispatcher: Dispatcher[OffsetWork] = Dispatcher(
@@ -103,8 +104,8 @@ class PartitionSource:
         self._is_turn_complete = True
         self._is_rebalancing = False
         """Whether a rebalance is under way in which the worker has already given up partitions."""
-        self._returned: set[TopicPartition] = set()
-        """The assigned partitions that this worker has lost before their last commit."""
+        self._urgent: set[TopicPartition] = set()
+        """The partitions to commit before the next handler is called; see `_commit_first`."""
         listener = _Listener(self._release, self._end_rebalance)
         hold_ms = int(min(2 * settings.stop_timeout_s * 1000, sys.maxsize))  # It waits twice.
         self.feed.hand_over(listener, holds_partitions=True, hold_ms=hold_ms)
@@ -173,10 +174,12 @@ class PartitionSource:
         now_s = monotonic_s()
         for name, records in batches.items():
             self._open(name, records[0].offset)
+            if self._lacks_start(name):
+                self._urgent |= self._consumer.assignment()
             ledger.admit(name, records, now_s, self.feed.topic_id_at(name))
         self._is_turn_complete = True
-        if batches and self._returned:
-            await self._commit_returned()
+        if batches and self._urgent:
+            await self._commit_first()
         self.dispatcher.dispatch()
 
     async def end_run(self) -> None:
@@ -197,6 +200,13 @@ class PartitionSource:
             if not has_ended:
                 log.warning("the cluster did not confirm the last commit in time (stop_timeout_s)")
             self._warn_about_repeats(names)
+
+    def _lacks_start(self, name: TopicPartition) -> bool:
+        """Return whether a transaction has to commit the start before the first record."""
+        if self.feed.commits_starts or not self.feed.needs_commit(name):
+            return False
+        partition = self._ledger.partitions[name]
+        return partition.committed is None and partition.next_offset == partition.start.offset
 
     def _leave_deleted(self, names: Collection[TopicPartition]) -> None:
         """Drop the waiting records of partitions whose topic was deleted and created again.
@@ -231,14 +241,14 @@ class PartitionSource:
                 self.feed.keep_start(name, partition.start)
         self._forget(names)
 
-    async def _commit_returned(self) -> None:
-        """Commit the earlier work of partitions that were lost and are assigned again.
+    async def _commit_first(self) -> None:
+        """Commit the earlier work of partitions that were lost, and the starts of new ones.
 
-        This comes before the next handler, which may block the event loop and lose them again.
+        This comes before the next handler, which may crash, or block the event loop and lose them.
         """
-        names, self._returned = self._returned, set()
+        names, self._urgent = self._urgent, set()
         self._note_positions()
-        async with self.dispatcher.waits.until(asyncio.get_running_loop().time() + RETURN_COMMIT_S):
+        async with self.dispatcher.waits.until(asyncio.get_running_loop().time() + URGENT_COMMIT_S):
             await self._commits.finish(names)
 
     def _forget(self, names: Collection[TopicPartition]) -> None:
@@ -398,7 +408,7 @@ class PartitionSource:
 
     def _end_rebalance(self) -> None:
         self._is_rebalancing = False
-        self._returned = self._consumer.assignment() & self._ledger.former.keys()
+        self._urgent = self._consumer.assignment() & self._ledger.former.keys()
         self._limit_consumer()
 
 

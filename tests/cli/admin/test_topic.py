@@ -81,10 +81,13 @@ def test_segments_need_a_minikafka_broker(
 
 def test_describe_shows_altered_options(on_broker: Command) -> None:
     on_broker("topic", "create", "grown", "-c", "segment.ms=700")
-    assert on_broker(
+    altered = on_broker(
         *("topic", "alter", "grown", "--partitions", "2"),
         *("-c", "retention.ms=5", "--delete-config", "segment.ms"),
-    ) == (0, "altered topic grown\n", "")
+    )
+    assert (altered.status, altered.out) == (0, "altered topic grown\n")
+    assert "auto.offset.reset" in altered.err
+    assert on_broker("topic", "alter", "grown", "-c", "retention.ms=5").err == ""
     setting, header, *rows = on_broker("topic", "describe", "grown").out.splitlines()
     assert setting == "grown: retention.ms=5"
     assert header.startswith("TOPIC")

@@ -1,0 +1,103 @@
+"""A group with "latest" gets each record from its start on, in spite of joins and crashes."""
+
+import asyncio
+
+import pytest
+
+from ...sim.quiet import quiet as quiet
+from ...support import effort
+from .simulated_group import KINDS, METADATA_AGE_S, Member, SimulatedGroup
+
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("kind", KINDS)]
+
+STEPS = 10
+
+
+async def first_member(group: SimulatedGroup, **options) -> Member:
+    member = Member(group, **options)
+    await group.until(member.consumer.positions)
+    return member
+
+
+def join(group: SimulatedGroup) -> None:
+    member = Member(group)
+    member.dies_at_first_record = group.random.random() < 0.5
+    member.dies_at_assignment = group.random.random() < 0.2
+
+
+async def add_partitions(group: SimulatedGroup) -> None:
+    """Add partitions that a member sees being added, in a group that accepts its commits.
+
+    This avoids the two exceptions in docs/client.md. The other members may crash meanwhile.
+    """
+    witness = group.random.choice(group.living)
+    witness.dies_at_first_record = witness.dies_at_assignment = False
+    await asyncio.sleep(1)
+    while (await group.admin.describe_groups(["g"]))["g"].state != "Stable":
+        await asyncio.sleep(1)
+    await group.add_partitions(group.random.randint(1, 2))
+    await asyncio.sleep(METADATA_AGE_S + 0.5)
+
+
+async def random_story(group: SimulatedGroup) -> None:
+    random = group.random
+    first = await first_member(group)
+    first.dies_at_first_record = random.random() < 0.5
+    for _ in range(STEPS):
+        await group.write()
+        await asyncio.sleep(random.choice([0.05, 0.5, 4]))
+        step = random.choice(["join", "join", "crash", "add"])
+        if step == "join" or not group.living:
+            join(group)
+        elif step == "crash":
+            random.choice(group.living).kill()
+        else:
+            await add_partitions(group)
+    for member in group.living:
+        member.dies_at_first_record = member.dies_at_assignment = False
+    Member(group)
+    await group.check_all_processed()
+
+
+@pytest.mark.parametrize("number", range(effort.rounds("MINIKAFKA_GROUP_SEEDS", 20)))
+def test_random_joins_crashes_and_added_partitions(kind, number):
+    SimulatedGroup(kind, effort.seed() + number).run(random_story)
+
+
+def test_a_member_takes_over_from_one_that_died_before_it_could_commit(kind):
+    async def story(group):
+        Member(group).dies_at_assignment = True
+        await asyncio.sleep(0.5)
+        Member(group)
+        await asyncio.sleep(1)
+        await group.write()
+        await group.check_all_processed()
+
+    SimulatedGroup(kind).run(story)
+
+
+def test_added_partitions_may_go_to_a_member_that_started_after_them(kind):
+    async def story(group):
+        await first_member(group, metadata_max_age_ms=20_000)
+        await group.add_partitions(4)
+        if kind == "consumer":  # The coordinator would assign them before any member has seen them.
+            await group.until(lambda: len(group.members[0].consumer.assignment()) == 6)
+        Member(group)
+        await group.check_all_processed()
+
+    SimulatedGroup(kind).run(story)
+
+
+def test_a_group_that_never_commits_reads_an_added_partition_once(kind):
+    async def story(group):
+        first = await first_member(group, enable_auto_commit=False)
+        await group.add_partitions(2)
+        await group.until(lambda: {(2, 0), (3, 0)} <= set(group.processed))
+        second = await first_member(group, enable_auto_commit=False)
+        second.kill()
+        await group.until(lambda: len(first.consumer.positions()) == 4)
+        await asyncio.sleep(1)
+        assert sorted(group.processed) == sorted(group.written)
+        assert not await group.admin.list_group_offsets("g")
+
+    SimulatedGroup(kind).run(story)

@@ -1,0 +1,250 @@
+"""When the start of a group is committed, and when a missing commit is reported."""
+
+import asyncio
+
+import pytest
+
+from minikafka import Consumer, ErrorCode, RebalanceListener, TopicPartition, Worker
+from minikafka.client.consume import start_commits
+
+from ...support.waiting import DEADLINE_MS, until
+from ...transport.scripted_broker import SILENCE
+from ..scripted_group import JOIN_GROUP, OFFSET_COMMIT, OFFSET_FETCH, member_at, take
+from .simulated_group import KINDS, Member, SimulatedGroup
+
+T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
+MANUAL = {"auto_offset_reset": "latest"}
+AUTOMATIC = {**MANUAL, "enable_auto_commit": True, "auto_commit_interval_ms": 10 * DEADLINE_MS}
+
+
+@pytest.fixture(params=["classic", "consumer"])
+def group_protocol(request) -> str:
+    return request.param
+
+
+def warnings(caplog) -> list[str]:
+    return [each.message for each in caplog.records if each.name == start_commits.log.name]
+
+
+async def read_new_record(group, consumer) -> None:
+    group.values += 1
+    assert await take(consumer, 1) == [group.values - 1]
+
+
+async def poll_until(consumer, condition) -> None:
+    async with asyncio.timeout(DEADLINE_MS / 1000):
+        while not condition():
+            assert not await consumer.getmany(5)
+
+
+@pytest.mark.parametrize("refusals", [0, 5])
+async def test_the_start_is_committed_before_the_first_record(scripted, group, caplog, refusals):
+    group.commit_codes += [ErrorCode.REBALANCE_IN_PROGRESS] * refusals
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        assert group.commits == [{T0: 10}]
+        await read_new_record(group, consumer)
+        assert group.commits == [{T0: 10}]
+    assert not warnings(caplog)
+
+
+async def test_a_start_by_duration_is_committed(scripted, group):
+    async with member_at(scripted, **AUTOMATIC | {"auto_offset_reset": "by_duration:PT1H"}) as each:
+        await poll_until(each, lambda: group.commits == [{T0: 10}])
+
+
+@pytest.mark.parametrize(("reset", "committed"), [("earliest", {}), ("latest", {T0: 0})])
+@pytest.mark.parametrize("options", [MANUAL, AUTOMATIC])
+async def test_a_fixed_start_needs_no_commit(scripted, group, caplog, options, reset, committed):
+    group.committed |= committed
+    async with member_at(scripted, **options | {"auto_offset_reset": reset}) as consumer:
+        assert await take(consumer, 1) == [0]
+        assert not group.commits
+    assert not warnings(caplog)
+
+
+async def test_a_refused_commit_is_only_logged(scripted, group, caplog):
+    group.commit_codes.append(ErrorCode.GROUP_AUTHORIZATION_FAILED)
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        assert not group.commits
+    assert len(warnings(caplog)) == 1
+
+
+async def test_the_wait_for_the_commit_is_bounded(scripted, group, caplog, monkeypatch):
+    monkeypatch.setattr(start_commits, "START_COMMIT_MS", 50)
+    group.commit_codes += [ErrorCode.REBALANCE_IN_PROGRESS] * 100_000
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        group.commit_codes.clear()
+    assert len(warnings(caplog)) == 1
+
+
+async def test_a_listener_finds_no_commit_and_chooses_the_start(scripted, group):
+    class Listener(RebalanceListener):
+        async def on_partitions_assigned(self, assigned):
+            await consumer.position(T0)
+            assert [await consumer.committed(T0) for _ in range(3)] == [None] * 3
+            consumer.seek(T0, 4)
+
+    consumer = member_at(scripted, **AUTOMATIC)
+    consumer.subscribe(["t"], listener=Listener())
+    async with consumer:
+        assert await take(consumer, 1) == [4]
+        assert group.commits == [{T0: 4}]
+
+
+@pytest.mark.parametrize("own", [None, 3])
+async def test_after_assign_the_program_comes_first(scripted, group, own):
+    consumer = Consumer(bootstrap_servers=scripted.bootstrap_servers, group_id="g", **AUTOMATIC)
+    consumer.assign([T0])
+    async with consumer:
+        await consumer.position(T0)
+        assert [await consumer.committed(T0) for _ in range(3)] == [None] * 3
+        if own:
+            await consumer.commit({T0: own})
+        await read_new_record(group, consumer)
+        assert group.commits == [{T0: own or 10}]
+
+
+@pytest.mark.parametrize("then", ["works", "closes", "rebalances"])
+async def test_a_start_that_is_found_late_is_committed(scripted, group, monkeypatch, then):
+    monkeypatch.setattr(start_commits, "LOOKUP_MS", DEADLINE_MS)
+    may_respond = asyncio.Event()
+
+    async def fetch_offsets(request):
+        await may_respond.wait()
+        return group.fetch_offsets(request)
+
+    scripted.handlers[OFFSET_FETCH] = fetch_offsets
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await poll_until(consumer, consumer.assignment)
+        await consumer.getmany(5)
+        asyncio.get_running_loop().call_later(0.05, may_respond.set)
+        if then == "works":
+            await until(lambda: group.commits)
+        elif then == "rebalances":
+            consumer.subscribe(["other"])
+            await poll_until(consumer, lambda: T0 not in consumer.assignment())
+        else:
+            await consumer.close()
+        assert group.commits[0] == {T0: 10}
+
+
+@pytest.mark.parametrize("group_protocol", ["classic"])
+@pytest.mark.parametrize("earlier", [{}, {T1: 7}])
+async def test_a_leader_assigns_an_added_partition_when_it_has_an_offset(
+    cluster, scripted, group, earlier
+):
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        await consumer.commit()
+        group.committed |= earlier
+        group.commit_codes += [ErrorCode.REBALANCE_IN_PROGRESS] * 10
+        at_join = []
+
+        def join(request):
+            at_join.append(group.committed.get(T1))
+            return group.join(request)
+
+        scripted.handlers[JOIN_GROUP] = join
+        cluster.leaders[1] = 1
+        consumer._feed.request_refresh()
+        assert await take(consumer, 1) == at_join == [earlier.get(T1, 0)]
+
+
+@pytest.mark.parametrize("group_protocol", ["consumer"])
+@pytest.mark.parametrize(("options", "start"), [(AUTOMATIC, 10), (MANUAL, 11)])
+async def test_the_start_in_a_partition_that_is_taken_over(
+    cluster, scripted, group, options, start
+):
+    class Listener(RebalanceListener):
+        def on_partitions_assigned(self, assigned):
+            consumer.pause(*assigned - {T0})
+
+    cluster.leaders[1], group.withdrawn = 1, {1}
+    consumer = member_at(scripted, **options)
+    consumer.subscribe(["t"], listener=Listener())
+    async with consumer:
+        await read_new_record(group, consumer)
+        group.withdrawn = set()
+        await poll_until(consumer, lambda: T1 in consumer.positions())
+        assert consumer.positions()[T1] == start
+
+
+async def test_a_later_subscription_does_not_trust_old_metadata(cluster, scripted, group):
+    async with member_at(scripted, **MANUAL) as consumer:
+        await consumer.unsubscribe()
+        cluster.leaders[1] = 1
+        consumer.subscribe(["t"])
+        await poll_until(consumer, lambda: T1 in consumer.positions())
+        assert consumer.positions()[T1] == 10
+
+
+@pytest.mark.parametrize("way", [None, "commit", "transaction", "seek", "early seek", "unknown"])
+async def test_a_program_is_warned_only_of_a_missing_commit(
+    scripted, group, caplog, monkeypatch, way
+):
+    async with member_at(scripted, **MANUAL) as consumer:
+        if way == "early seek":
+            await consumer.seek_to_end()
+        await read_new_record(group, consumer)
+        assert not scripted.requests_of(OFFSET_COMMIT)
+        if way == "commit":
+            await consumer.commit()
+        elif way == "transaction":
+            group.committed[T0] = 11
+        elif way == "seek":
+            consumer.seek(T0, 2)
+        elif way == "unknown":
+            monkeypatch.setattr(start_commits, "LOOKUP_MS", 20)
+            scripted.handlers[OFFSET_FETCH] = lambda _: SILENCE
+    assert ["t-0" in each for each in warnings(caplog)] == ([] if way else [True])
+
+
+async def test_lost_partitions_are_reported_once(scripted, group, caplog):
+    async with member_at(scripted, **MANUAL) as consumer:
+        await read_new_record(group, consumer)
+        await group.expel(consumer)
+        await poll_until(consumer, lambda: warnings(caplog) and consumer.positions() == {T0: 11})
+    assert len(warnings(caplog)) == 1
+
+
+class CommittingMember(Member):
+    """Follows the advice of the warning."""
+
+    async def on_partitions_assigned(self, assigned):
+        await self.consumer.commit({each: await self.consumer.position(each) for each in assigned})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(("program", "count"), [(Member, 1), (CommittingMember, 0)])
+def test_a_second_member_joins_before_the_first_commit(caplog, kind, program, count):
+    async def story(group):
+        for _ in range(2):
+            await group.until(program(group, enable_auto_commit=False).consumer.positions)
+
+    SimulatedGroup(kind).run(story)
+    assert len(warnings(caplog)) == count
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("exactly_once", [False, True])
+def test_a_worker_commits_each_start_before_it_calls_the_handler(exactly_once):
+    async def story(group):
+        async def handle(record):
+            assert await consumer.committed(("t", record.partition)) is not None
+            group.processed.append((record.partition, record.offset))
+
+        consumer = group.consumer(isolation_level="read_committed")
+        options = {"commit_interval_ms": 5000, "exactly_once": exactly_once}
+        async with Worker(consumer, handle, **options) as worker:
+            await group.write()
+            running = asyncio.create_task(worker.run())
+            await group.check_all_processed()
+            await group.add_partitions()
+            await group.check_all_processed()
+        await running
+
+    SimulatedGroup("eager").run(story)
