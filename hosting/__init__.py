@@ -2,6 +2,7 @@
 
 durations     how long repeated operations took
 exposition    Prometheus' text format
+layout        the voters and directories of a cluster on one machine
 log_format    log lines as text or as JSON
 printable     escapes control characters in names that clients chose
 interpreter   the variables with which a child process finds the same Python and packages

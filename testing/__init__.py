@@ -8,7 +8,6 @@
         assert [record.value for record in broker.records("orders")] == [b"value"]
 
 pytest_plugin   fixtures with brokers that are empty at the start of each test
-layout          which nodes of a cluster vote, and their directories
 kafka           the methods that Broker and Cluster share: topics and records
 client          the client behind them; own_client is the name by which brokers know it
 queues          sends the jobs of an application to such a broker, lists them and runs them

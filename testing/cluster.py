@@ -14,12 +14,12 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Self, TypeAlias
 
+from ..hosting.layout import membership, node_directory, voter_count
 from ..hosting.system.signals import SIGCONT, SIGKILL
 from .broker import SECURE, Broker, BrokerFailed, OnLine
 from .clock_file import read_ahead_s, write_ahead_s
 from .directories import new_directory, remove_directory
 from .faults import Fault, Faults
-from .layout import membership, node_directory, voter_count
 from .own_options import OwnOptions
 from .ports import HOST, ReservedPorts, check_localhost, why_unavailable
 from .state import ControlledKafka

@@ -7,18 +7,16 @@ only the first socket can bind the port, so the reservation ends before the brok
 """
 
 import contextlib
-import errno
 import os
 import socket
 import weakref
 from collections.abc import Sequence
-from typing import Final
 
-from ..hosting.system.sockets import CAN_RESERVE_PORTS, refuse_shared_port, reuse_address
+from ..hosting.layout import HOST as HOST
+from ..hosting.layout import why_unavailable as why_unavailable
+from ..hosting.system.sockets import CAN_RESERVE_PORTS, reuse_address
 from ..transport.localhost import localhost_conflict
 from .notices import warn
-
-HOST: Final = "127.0.0.1"
 
 
 class ReservedPorts:
@@ -34,22 +32,6 @@ class ReservedPorts:
             self.numbers: Sequence[int] = [each.getsockname()[1] for each in sockets]
             if CAN_RESERVE_PORTS:
                 weakref.finalize(self, _close, [each.detach() for each in sockets])
-
-
-def why_unavailable(port: int) -> str:
-    """Return why no server can listen on this port, with a remedy; "" if one can."""
-    with socket.socket() as probe:
-        reuse_address(probe)
-        try:
-            refuse_shared_port(port)
-            probe.bind((HOST, port))
-        except OverflowError:
-            return f"there is no port {port}; choose another port"
-        except OSError as error:
-            is_used = error.errno == errno.EADDRINUSE
-            stop = "stop the program that uses this port, or " if is_used else ""
-            return f"cannot listen on {HOST}:{port}: {error.strerror}; {stop}choose another port"
-    return ""
 
 
 def check_localhost(port: int) -> None:

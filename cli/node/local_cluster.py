@@ -13,9 +13,8 @@ from ...broker.log.files import Files, StorageError
 from ...broker.raft.messages import UnknownRecord
 from ...broker.raft.metadata_log import METADATA_DIRECTORY, READ_BYTES, initial_voters
 from ...broker.raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
+from ...hosting.layout import node_directory, voter_count, why_unavailable
 from ...protocol.primitives import ProtocolError
-from ...testing.layout import node_directory, voter_count
-from ...testing.ports import why_unavailable
 from ..failure import Failure
 from ..terminal.table import counted
 from .secure_option import refuse_to_open

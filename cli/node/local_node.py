@@ -12,8 +12,7 @@ from ...broker.config.options import ConfigError
 from ...broker.log.checkpoints import META_PROPERTIES
 from ...broker.log.files import Files, StorageError
 from ...broker.node.data_dir import LOCK_FILE, SECURITY_DIRECTORY
-from ...testing.layout import membership, node_directory, voter_count
-from ...testing.ports import HOST
+from ...hosting.layout import HOST, membership, node_directory, voter_count
 from ..failure import Failure
 from .local_cluster import (
     CLUSTER_DIR,

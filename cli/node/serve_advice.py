@@ -26,9 +26,8 @@ from ...broker.node.ports import CannotListen
 from ...broker.raft.link import WrongPeer
 from ...broker.raft.peers import CannotJoinCluster, ForeignDirectory
 from ...broker.security.exposure import check_exposure
+from ...hosting.layout import MAX_VOTERS, membership, node_directory, why_unavailable
 from ...hosting.system.terminal import shell_join
-from ...testing.layout import MAX_VOTERS, membership, node_directory
-from ...testing.ports import why_unavailable
 from ...transport.addresses import format_address, is_loopback
 from ..failure import Failure
 from .local_cluster import FIRST_PORT, is_running, stored_voters

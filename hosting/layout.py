@@ -1,13 +1,18 @@
-"""Which nodes of a cluster on one machine vote, and where each keeps its data.
+"""A cluster on one machine: its voters, its directories, and the check of its ports.
 
 The test kit, `minikafka cluster` and `minikafka serve --nodes` share these rules, so each of them
 opens the data of the others.
 """
 
+import errno
+import socket
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from .system.sockets import refuse_shared_port, reuse_address
+
+HOST: Final = "127.0.0.1"
 MAX_VOTERS: Final = 5
 
 
@@ -28,3 +33,19 @@ def membership(node_id: int, voters: Mapping[int, str]) -> dict[str, str]:
 def node_directory(cluster_dir: Path, node_id: int) -> Path:
     """Return the data directory of a node."""
     return cluster_dir / f"node-{node_id}"
+
+
+def why_unavailable(port: int) -> str:
+    """Return why no server can listen on this port, with a remedy; "" if one can."""
+    with socket.socket() as probe:
+        reuse_address(probe)
+        try:
+            refuse_shared_port(port)
+            probe.bind((HOST, port))
+        except OverflowError:
+            return f"there is no port {port}; choose another port"
+        except OSError as error:
+            is_used = error.errno == errno.EADDRINUSE
+            stop = "stop the program that uses this port, or " if is_used else ""
+            return f"cannot listen on {HOST}:{port}: {error.strerror}; {stop}choose another port"
+    return ""
