@@ -18,6 +18,7 @@ The brokers and the web UI stop, and the directories are removed, when the noteb
 import asyncio
 import atexit
 import logging
+import os
 from collections.abc import Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cache
@@ -31,6 +32,7 @@ from ..testing.broker import HOST
 from ..testing.broker import Broker as BrokerProcess
 from ..testing.cluster import Cluster
 from ..transport.side_server import CannotServe
+from ..ui.guard import URL_VARIABLE
 from ..ui.listener import Listener
 from ..ui.process import UiProcess
 from .directories import disk_directory
@@ -114,17 +116,30 @@ def run_worker(queue: Queue, jobs: int) -> None:
 def live_picture(brokers: Broker | BrokerCluster, topic: str, partition: int = 0) -> None:
     """Start the web UI for these brokers, and print the address of a partition's live picture.
 
-    The page is read-only, so that only the cells change the cluster.
+    The page is read-only, so that only the cells change the cluster. On a hosted server, the
+    environment variable MINIKAFKA_UI_URL gives the address at which browsers reach it.
     """
+    proxy_url, view = os.environ.get(URL_VARIABLE), f"live/{topic}/{partition}"
     try:
-        print(f"Open {_web_ui(brokers.bootstrap_servers)}#/live/{topic}/{partition}")
+        url = _web_ui(brokers.bootstrap_servers, proxy_url)
     except CannotServe as error:
         print(f"No live picture: {error}")
+        return
+    if proxy_url:
+        print(f"Open {url}&view={view}")
+        return
+    print(f"Open {url.partition('#')[0]}#/{view}")
+    if prefix := os.environ.get("JUPYTERHUB_SERVICE_PREFIX"):
+        print(
+            "On JupyterHub, your browser needs the address of jupyter-server-proxy instead. Run "
+            "this line with your hub's host name for HOST, and then this cell again:\n"
+            f'import os; os.environ["{URL_VARIABLE}"] = "https://HOST{prefix}proxy/{{port}}/"'
+        )
 
 
 @cache
-def _web_ui(bootstrap_servers: str) -> str:
-    """Start a web UI, and return its URL without the token that allows changes."""
+def _web_ui(bootstrap_servers: str, _proxy_url: str | None) -> str:
+    """Start a read-only web UI, once for each cluster and proxy; return its URL with the token."""
     process = UiProcess(Listener(f"{HOST}:0", "--listen"))
     atexit.register(process.__exit__)
-    return process.start(bootstrap_servers).partition("#")[0]
+    return process.start(bootstrap_servers, is_read_only=True)

@@ -39,10 +39,10 @@ def chapter_page(number: int, language: str) -> str | None:
         f'<!doctype html>\n<html lang="{language}">\n<meta charset="utf-8">\n'
         '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
         f"<title>{escape(_title(cells))}</title>\n"
-        '<link rel="stylesheet" href="/static/style.css">\n'
-        '<link rel="stylesheet" href="/static/chapter.css">\n'
-        '<script type="module" src="/static/theme.js"></script>\n'
-        '<header id="header"><a class="brand" href="/">minikafka</a>\n'
+        '<link rel="stylesheet" href="../static/style.css">\n'
+        '<link rel="stylesheet" href="../static/chapter.css">\n'
+        '<script type="module" src="../static/theme.js"></script>\n'
+        '<header id="header"><a class="brand" href="../">minikafka</a>\n'
         f'<a class="switches" lang="{other}" href="?language={other}">{name}</a></header>\n'
         f'<main id="main">\n{"".join(_parts(cells, number, language))}'
         f"<nav>{''.join(links)}</nav>\n</main>\n</html>\n"
@@ -80,7 +80,7 @@ def _parts(cells: list[Any], number: int, language: str) -> Iterator[str]:
             data = output.get("data", {})
             text = "".join(output.get("text") or data.get("text/plain") or "")
             if PICTURE in data:
-                yield f'<img src="/tutorials/{number}/pictures/{next(pictures)}" alt="">\n'
+                yield f'<img src="../tutorials/{number}/pictures/{next(pictures)}" alt="">\n'
             elif text:
                 classes = "output prose" if "_chapter(" in source else "output"
                 yield f'<pre class="{classes}">{escape(COLOUR.sub("", text))}</pre>\n'
@@ -95,7 +95,7 @@ def _link(link: re.Match[str], language: str) -> str:
 
 
 def _link_to(number: int, language: str, words: str) -> str:
-    return f'<a href="/tutorials/{number}?language={language}">{words}</a>'
+    return f'<a href="../tutorials/{number}?language={language}">{words}</a>'
 
 
 def _pictures(cell: Any) -> list[str]:

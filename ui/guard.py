@@ -5,7 +5,7 @@ A browser sends requests to any address that a website names, including those of
     Host            A website can let a name of its own point to 127.0.0.1 (DNS rebinding). The
                     browser then regards the UI as a part of that website. So the Host header must
                     have a name that the website cannot control: `localhost`, an IP address, or a
-                    name of this host.
+                    name of this host. The user can also allow the name of one reverse proxy.
     Origin          A request that another website caused names that website here.
     Sec-Fetch-Site  A request for an image or a script has no Origin, but says here that another
                     website caused it. Only links to pages are allowed, not to `/api/`.
@@ -14,6 +14,8 @@ A browser sends requests to any address that a website names, including those of
                     If the UI has credentials, reading `/api/` needs it too: otherwise every user of
                     this machine could read with them. A browser cannot add a header to a request
                     for Server-Sent Events, so these have the token in their query.
+                    Behind a proxy, `/api/` and `/metrics` need it, whatever the Host header says:
+                    the other users of a shared server can reach the port without the proxy.
 """
 
 import hmac
@@ -24,6 +26,8 @@ from typing import Final
 from ..transport.addresses import without_port
 
 TOKEN_HEADER: Final = "X-Minikafka-Token"
+URL_VARIABLE: Final = "MINIKAFKA_UI_URL"
+"""The environment variable with the URL at which a reverse proxy serves the page."""
 LOCALHOST: Final = "localhost"
 OWN_SITES: Final = ("same-origin", "none")
 """The values of Sec-Fetch-Site for requests of this page, and for addresses that a user enters."""
@@ -44,19 +48,37 @@ class Guard:
     """Checks the headers of requests."""
 
     def __init__(
-        self, token: str, host_names: Collection[str] = (), *, has_credentials: bool = False
+        self,
+        token: str,
+        host_names: Collection[str] = (),
+        *,
+        has_credentials: bool = False,
+        proxy_host: str = "",
+        is_read_only: bool = False,
     ) -> None:
-        """`host_names` are further names of this machine; without them, only `localhost` is one."""
+        """`host_names` are further names of this machine; without them, only `localhost` is one.
+
+        `proxy_host` is the name of a reverse proxy, or "". With `is_read_only`, the token allows
+        no changes.
+        """
         self._token = token.encode()
-        self._has_credentials = has_credentials
+        self._is_read_only = is_read_only
+        self._private_paths = ("/api/",) if has_credentials else ()
         self._host_names = {LOCALHOST, *(name.lower() for name in host_names)}
+        if proxy_host:
+            self._host_names.add(proxy_host.lower())
+            self._private_paths = ("/api/", "/metrics")
 
     def refusal(self, path: str, headers: Mapping[str, str]) -> str | None:
         """Return why a request may come from another website; None if it is allowed."""
         host = headers.get("Host", "")
         if not self._is_own(host):
             names = ", ".join(sorted(self._host_names))
-            return f"this server has the names {names} and its IP addresses, but not {host!r}"
+            return (
+                f"this server has the names {names} and its IP addresses, but not {host!r}; if "
+                f"that is your own proxy, set the environment variable {URL_VARIABLE} to the "
+                "address of this page, and start the web UI again"
+            )
         origin = headers.get("Origin")
         if origin is not None and origin.lower() not in _origins(host.lower()):
             return f"this server refuses requests from other websites, such as {origin!r}"
@@ -65,14 +87,14 @@ class Guard:
         return None
 
     def may_write(self, headers: Mapping[str, str]) -> bool:
-        """Return whether a request has the token, which changes need."""
-        return self._is_token(headers.get(TOKEN_HEADER, ""))
+        """Return whether changes are allowed, and a request has the token that they need."""
+        return not self._is_read_only and self._is_token(headers.get(TOKEN_HEADER, ""))
 
     def may_read(self, path: str, headers: Mapping[str, str], query: Mapping[str, str]) -> bool:
         """Return whether a request has the token, or needs none to read this path."""
-        if not self._has_credentials or not path.startswith("/api/"):
+        if not path.startswith(self._private_paths):
             return True
-        return self.may_write(headers) or self._is_token(query.get("token", ""))
+        return any(map(self._is_token, (headers.get(TOKEN_HEADER, ""), query.get("token", ""))))
 
     def _is_token(self, text: str) -> bool:
         return hmac.compare_digest(text.encode("utf-8", "surrogateescape"), self._token)

@@ -46,6 +46,8 @@ For clusters that `minikafka cluster --ui` or the test kit has started:
 are JSON; an error is {"error": SENTENCE} with a status of 400 or more. Times are in ms
 since 1970. A value that no broker reports, or that the UI's user may not see, is null.
 
+Pages use relative URLs, so that a reverse proxy can serve them below a path.
+
 Records are text of strangers. They are only sent as JSON, and browsers run no script from here but
 those in /static/ (see `guard`).
 """
@@ -103,7 +105,7 @@ log = logging.getLogger("minikafka.ui")
 
 
 class Settings(NamedTuple):
-    """The cluster to show, and the token and the names of `Guard`."""
+    """The cluster to show, and the arguments of `Guard`."""
 
     bootstrap_servers: str
     token: str
@@ -113,6 +115,8 @@ class Settings(NamedTuple):
     nodes_url: str = ""
     """The URL of `testing/cluster_server` if it controls the nodes, else ""."""
     connector: Connector = PLAINTEXT
+    proxy_host: str = ""
+    is_read_only: bool = False
 
 
 class UiServer:
@@ -120,7 +124,13 @@ class UiServer:
 
     def __init__(self, settings: Settings) -> None:
         has_credentials = settings.connector != PLAINTEXT  # TLS may have a client certificate.
-        self._guard = Guard(settings.token, settings.host_names, has_credentials=has_credentials)
+        self._guard = Guard(
+            settings.token,
+            settings.host_names,
+            has_credentials=has_credentials,
+            proxy_host=settings.proxy_host,
+            is_read_only=settings.is_read_only,
+        )
         self._metrics_address = settings.metrics_address
         self._reader = reader = ClusterReader(settings.bootstrap_servers, settings.connector)
         self._nodes = NodeController(settings.nodes_url)

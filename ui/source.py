@@ -36,9 +36,10 @@ def source_page(file: str, path: Path) -> str:
         f'<li id="L{number}"><code>{escape(line)}</code></li>\n'
         for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1)
     )
+    root = "../" * f"source/{file}".count("/")
     return (
         '<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n'
         f"<title>{escape(file)}</title>\n"
-        f'<link rel="stylesheet" href="/static/source.css">\n<h1>{escape(file)}</h1>\n'
+        f'<link rel="stylesheet" href="{root}static/source.css">\n<h1>{escape(file)}</h1>\n'
         f"<ol>\n{lines}</ol>\n</html>\n"
     )

@@ -15,6 +15,8 @@ from aiohttp import web
 from ..client.errors import KafkaError
 
 MAX_STREAMS: Final = 50
+HEADERS: Final = {"Content-Type": "text/event-stream", "X-Accel-Buffering": "no"}
+"""Without the second header, nginx holds events back until its buffer is full."""
 
 log = logging.getLogger("minikafka.ui")
 
@@ -35,7 +37,7 @@ class Streams:
         try:
             async with aclosing(values):
                 value = await anext(values)  # An error still gets a status of its own.
-                response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})
+                response = web.StreamResponse(headers=HEADERS)
                 await response.prepare(request)
                 try:
                     await response.write(_encode(name, value))

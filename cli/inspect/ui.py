@@ -27,6 +27,8 @@ def ui(listen: str, insecure_listen: bool, bootstrap: Bootstrap) -> None:
     The command prints the URL of the page. The page works with any Kafka cluster, and waits for a
     cluster that does not run yet. Only this URL allows changes, because it contains a secret token.
 
+    Behind a reverse proxy, set MINIKAFKA_UI_URL to the address of the page there.
+
     \b
     Examples:
       minikafka ui
@@ -37,6 +39,10 @@ def ui(listen: str, insecure_listen: bool, bootstrap: Bootstrap) -> None:
 
     click.echo(f"web UI of {bootstrap}: {listener.url}")
     settings = Settings(
-        bootstrap.servers, listener.token, listener.host_names, connector=bootstrap.connector
+        bootstrap.servers,
+        listener.token,
+        listener.host_names,
+        connector=bootstrap.connector,
+        proxy_host=listener.proxy_host,
     )
     command.run_until_terminated(serve(settings, listener.socket))

@@ -29,7 +29,13 @@ log = logging.getLogger("minikafka.node")
 
 ENVIRONMENT_PREFIX: Final = "MINIKAFKA_"
 NOT_NODE_OPTIONS: Final = frozenset(
-    {"MINIKAFKA_BOOTSTRAP", "MINIKAFKA_CLIENT_CONFIG", "MINIKAFKA_CONFIG", "MINIKAFKA_FAULTS"}
+    {
+        "MINIKAFKA_BOOTSTRAP",
+        "MINIKAFKA_CLIENT_CONFIG",
+        "MINIKAFKA_CONFIG",
+        "MINIKAFKA_FAULTS",
+        "MINIKAFKA_UI_URL",
+    }
 )
 """Variables with the prefix that belong to other commands, not to nodes."""
 _SERVICE: Final = re.compile(r"MINIKAFKA_(\w+_)?(SERVICE_HOST|SERVICE_PORT|PORT_\d+_|PORT=\w+://)")

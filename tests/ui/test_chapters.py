@@ -10,8 +10,8 @@ def test_a_chapter_is_a_page_with_its_text_code_and_output():
     assert page is not None
     assert "<h1>8. Replication: in-sync replicas and the high watermark</h1>" in page
     assert "<pre>show_sequence(" in page
-    assert '<a href="/tutorials/9?language=en">9. Electing a controller' in page
-    pictures = re.findall(r'src="/tutorials/8/pictures/(\d+)"', page)
+    assert '<a href="../tutorials/9?language=en">9. Electing a controller' in page
+    pictures = re.findall(r'src="../tutorials/8/pictures/(\d+)"', page)
     assert len(pictures) > 1
     for index in pictures:
         assert (chapter_picture(8, int(index)) or b"").startswith(b"\x89PNG")

@@ -62,3 +62,26 @@ def test_a_ui_with_credentials_shows_data_only_with_the_token():
     assert guard.may_read("/api/events", {}, {"token": "secret"})
     assert guard.may_read("/", {}, {})
     assert GUARD.may_read("/api/topics", {}, {})
+
+
+def test_only_the_exact_name_of_an_allowed_proxy_passes():
+    guard, headers = Guard("secret", proxy_host="Hub.example"), {"Host": "hub.example"}
+    assert "MINIKAFKA_UI_URL" in GUARD.refusal("/", headers)
+    assert guard.refusal("/", headers | {"Origin": "https://hub.example"}) is None
+    for host in ("kim.hub.example", "hub.example.shop.example", "example", ""):
+        assert guard.refusal("/", {"Host": host})
+        assert guard.refusal("/", headers | {"Origin": f"https://{host}"})
+
+
+@pytest.mark.parametrize("path", ["/api/topics", "/metrics"])
+def test_behind_a_proxy_local_readers_need_the_token_too(path):
+    guard = Guard("secret", proxy_host="hub.example")
+    assert not guard.may_read(path, {"Host": "localhost"}, {})
+    assert guard.may_read(path, {}, {"token": "secret"})
+    assert guard.may_read("/static/main.js", {}, {})
+
+
+def test_the_token_of_a_read_only_ui_allows_no_changes():
+    guard = Guard("secret", proxy_host="hub.example", is_read_only=True)
+    assert guard.may_read("/api/topics", {TOKEN_HEADER: "secret"}, {})
+    assert not guard.may_write({TOKEN_HEADER: "secret"})

@@ -1,21 +1,22 @@
-// Requests to the server of this page.
+// Requests to the server of this page. Their URLs are relative, because a proxy may serve the page below a path.
 
-const TOKEN = "minikafka.token";
+/** Behind a proxy, the pages of several clusters share one storage. */
+const TOKEN = `minikafka.token:${location.pathname}`;
 const RECONNECT_MS = 1000;
 
 /** The way to the server, and the address of a chapter. A page without an HTTP server replaces them. */
 export const server = {
-  fetch: (path, options) => fetch(path, options),
-  openStream: (url) => new EventSource(url),
-  chapterUrl: (chapter, language) => `/tutorials/${chapter}?language=${language}`,
+  fetch: (path, options) => fetch(`.${path}`, options),
+  openStream: (url) => new EventSource(`.${url.pathname}${url.search}`),
+  chapterUrl: (chapter, language) => `tutorials/${chapter}?language=${language}`,
 };
 
-/** Keep the token that the URL carries, and remove it from the address bar. */
+/** Keep the token that the URL carries, and remove it from the address bar. `&view=live` opens #/live. */
 export function takeToken() {
-  const token = new URLSearchParams(location.hash.slice(1)).get("token");
+  const { token, view } = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
   if (!token) return;
   sessionStorage.setItem(TOKEN, token);
-  history.replaceState(null, "", location.pathname);
+  history.replaceState(null, "", view ? `#/${view}` : location.pathname);
 }
 
 /** Return the JSON value at a path; throws an Error with the sentence of the server. */

@@ -141,6 +141,6 @@ export function eventItem(event) {
     h("span", { class: "badge" }, t("node", event.node)),
     h("p", null,
       KINDS[event.level] && [state(KINDS[event.level], ""), " "], sentence(event.text),
-      h("small", { class: "quiet" }, " ", url ? h("a", { href: url }, place) : place,
+      h("small", { class: "quiet" }, " ", url ? h("a", { href: `.${url}` }, place) : place,
         event.chapter && [" · ", chapterLink(event.chapter)])));
 }
