@@ -138,6 +138,35 @@ def test_every_view_fits_the_screen(ui):
     assert errors == []
 
 
+def test_the_overview_tells_groups_from_queues_and_names_internal_replicas(ui, cluster):
+    page = ui.open()
+    expect(page.locator(".health a[href$='/billing']")).to_contain_text("group billing")
+    with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
+        partitions = admin.describe_topics(["__consumer_offsets"])[0].partitions
+    replicas = page.locator(".card").first.locator("dd").last
+    expect(replicas.locator("small")).to_contain_text(f"({len(partitions)} ")
+
+
+@pytest.mark.parametrize("key", [None, b"alice"])
+def test_each_part_of_a_record_is_below_its_heading(ui, key):
+    page = ui.open("topics")
+    rows = [
+        {"partition": 0, "offset": offset, "timestamp": time_ms, "size_bytes": 0}
+        | describe_record(each, b"apples", [], 1000)
+        for offset, time_ms, each in ((0, None, None), (1000, 1, key))
+    ]
+    page.route("**/orders/messages?*", lambda route: route.fulfill(json={"messages": rows}))
+    ui.go(page, "topics/orders")
+    titles = ["Partition : Offset", "Time", *(["Key"] if key else []), "Value"]
+    expect(page.locator(".headings span")).to_have_text(titles)
+    for width in (360, 1366):
+        page.set_viewport_size({"width": width, "height": 800})
+        headings, *lines = page.locator(".headings, .records summary").evaluate_all(
+            "(lines) => lines.map((line) => [...line.children].map((each) => each.offsetLeft))"
+        )
+        assert lines == [headings, headings]
+
+
 def test_records_stay_text(ui):
     page = ui.open("topics/orders")
     record = page.locator(".records li").filter(has_text=FORMULA)

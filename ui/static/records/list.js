@@ -24,10 +24,15 @@ export class RecordList {
   }
 
   render(rows, isBusy) {
-    return h("ul", { class: "records", "aria-busy": String(isBusy) }, rows.map((row) => this.#item(row)));
+    // If one record has a key or an error, all get this column, so that they match the headings.
+    const columns = { key: rows.some((row) => row.key), error: rows.some((row) => row.dead_letter) };
+    const hasDates = rows.some((row) => time(row.timestamp).includes(" "));
+    return h("div", { class: `record-list${hasDates ? " with-dates" : ""}` },
+      rows.length > 0 && headings(columns),
+      h("ul", { key: "rows", class: "records", "aria-busy": String(isBusy) }, rows.map((row) => this.#item(row, columns))));
   }
 
-  #item(row) {
+  #item(row, columns) {
     const key = `${row.partition}:${row.offset}`;
     const forms = this.#open.get(key);
     const letter = row.dead_letter;
@@ -39,9 +44,9 @@ export class RecordList {
     return h("li", { key }, h("details", { open: Boolean(forms), ontoggle },
       h("summary", null,
         h("span", { class: "place" }, `${row.partition} : ${number(row.offset)}`),
-        h("time", { class: "quiet minor" }, time(row.timestamp)),
-        row.key && h("b", { class: "key" }, preview(row.key)),
-        letter && h("span", { class: "failure" }, letter.error),
+        h("time", { class: "time quiet minor" }, time(row.timestamp)),
+        columns.key && h("b", { class: "key" }, row.key && preview(row.key)),
+        columns.error && h("span", { class: letter ? "failure" : "failure minor" }, letter?.error),
         h("span", { class: `${row.value ? "value" : "quiet"}${letter ? " minor" : ""}` },
           row.value ? preview(row.value) : t(letter ? "noCopy" : "tombstone")),
         row.is_cut && h("small", { class: "quiet" }, t("recordIsCut")),
@@ -80,6 +85,15 @@ export class RecordList {
       content.size_bytes && h("small", { class: "quiet" }, t("cut", size(content.size_bytes))),
     ];
   }
+}
+
+function headings(columns) {
+  return h("div", { key: "headings", class: "headings" },
+    h("span", { class: "place" }, `${t("partition")} : ${t("offset")}`),
+    h("span", { class: "time minor" }, t("time")),
+    columns.key && h("span", { class: "key" }, t("key")),
+    columns.error && h("span", { class: "failure" }, t("errorHeading")),
+    h("span", { class: columns.error ? "value minor" : "value" }, t("value")));
 }
 
 /** Return whether the key, the value or a header of a record has a text, which is in lower case. */

@@ -47,6 +47,7 @@ export default {
   delete: "Delete",
   name: "Name",
   value: "Value",
+  errorHeading: "Error",
   source: "Source",
   state: "State",
   size: "Size",
@@ -58,6 +59,7 @@ export default {
   address: "Address",
   leads: "Leads partitions",
   replicas: "Replicas",
+  ofInternalTopics: (partitions) => `${format(partitions)} in internal topics`,
   controller: "Controller",
   controllerMeaning: "It manages the cluster, and decides which node leads which partition.",
   overviewLead: (nodeCount) => (
@@ -259,6 +261,7 @@ export default {
   tickNotSent: "overdue: no worker has enqueued it",
   queueHasFailingJobs: (name, jobs, task) => `queue ${name} has ${count(jobs, "failing job")} of task ${task}`,
   queueNeedsWorker: (name) => `queue ${name} has jobs to run, but no worker`,
+  groupHasNoMember: (name) => `group ${name} has unread records, but no members`,
   queueHasDeadLetters: (name, letters) => `queue ${name} has ${count(letters, "dead letter")} from the last 24 hours`,
   queueHasParkedJobs: (name, jobs) => (
     `queue ${name} has ${count(jobs, "parked job")}, which workers could not put into the queue when due; the workers' logs say why`

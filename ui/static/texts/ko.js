@@ -46,6 +46,7 @@ export default {
   delete: "삭제",
   name: "이름",
   value: "값",
+  errorHeading: "오류",
   source: "출처",
   state: "상태",
   size: "크기",
@@ -57,6 +58,7 @@ export default {
   address: "주소",
   leads: "리더인 파티션",
   replicas: "복제본",
+  ofInternalTopics: (partitions) => `내부 토픽의 ${format(partitions)}개 포함`,
   controller: "컨트롤러",
   controllerMeaning: "클러스터를 관리하고, 어느 노드가 어느 파티션의 리더가 될지 결정합니다.",
   overviewLead: (nodeCount) => (
@@ -252,6 +254,7 @@ export default {
   tickNotSent: "기한 지남: 작업을 큐에 넣은 워커가 없습니다",
   queueHasFailingJobs: (name, jobs, task) => `${name} 큐에서 ${task} 태스크의 작업 ${format(jobs)}개가 실패하고 있습니다`,
   queueNeedsWorker: (name) => `${name} 큐에 실행할 작업이 있지만 워커가 없습니다`,
+  groupHasNoMember: (name) => `${name} 그룹에 읽지 않은 레코드가 있지만 멤버가 없습니다`,
   queueHasDeadLetters: (name, letters) => `${name} 큐에 최근 24시간 동안 생긴 데드 레터가 ${format(letters)}개 있습니다`,
   queueHasParkedJobs: (name, jobs) => (
     `${name} 큐에 예정 시각이 되었지만 워커가 큐에 넣지 못해 보류된 작업이 ${format(jobs)}개 있습니다. 이유는 워커의 로그에 있습니다`

@@ -88,8 +88,8 @@ export class OverviewView {
       h("p", null, nodeState(node), controllerBadge(node, cluster)),
       facts(
         [t("address"), node.host ? `${node.host}:${node.port}` : "–"],
-        [t("leads"), number(node.leads)],
-        [t("replicas"), number(node.replicas)],
+        [t("leads"), withInternal(node.leads, node.internal_leads)],
+        [t("replicas"), withInternal(node.replicas, node.internal_replicas)],
       ),
       nodeActions(node, this.#app));
   }
@@ -127,6 +127,11 @@ export class NodeView {
       this.#rows !== undefined && this.#configs(this.#rows),
     ];
   }
+}
+
+/** A number of partitions. It includes those of internal topics, which the list of topics hides. */
+function withInternal(total, internal) {
+  return [number(total), internal > 0 && h("small", { class: "quiet" }, ` (${t("ofInternalTopics", internal)})`)];
 }
 
 /** The problems that the brokers report, and those that the reader has caused, which they notice later. */

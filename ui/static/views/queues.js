@@ -19,7 +19,7 @@ export function queueWarnings(queue) {
     queue.is_incomplete_copy && t("queueIsIncompleteCopy", queue.name),
     queue.is_paused && oldWorkers(queue),
     ...queue.outages.map((each) => `${t("queueHasOutage", queue.name, each.workers)}: ${each.reason}`),
-    queue.needs_worker && t("queueNeedsWorker", queue.name),
+    queue.needs_worker && t(queue.is_task_queue ? "queueNeedsWorker" : "groupHasNoMember", queue.name),
     ...queue.failing.map(({ task, error, jobs }) => t("queueHasFailingJobs", queue.name, jobs, task) + (error && `: ${error}`)),
     queue.new_dead > 0 && t("queueHasDeadLetters", queue.name, queue.new_dead),
     queue.parked > 0 && t("queueHasParkedJobs", queue.name, queue.parked),
