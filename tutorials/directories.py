@@ -33,7 +33,9 @@ def temporary_directory() -> tempfile.TemporaryDirectory[str]:
 def course_directory() -> Path:
     """Return the directory of this process. The first call removes those of killed processes."""
     # Readers should see what `fsync` costs, but many systems keep /tmp in memory.
-    use_default = "TMPDIR" in os.environ or not os.access(DISK, os.W_OK)
+    # On Windows, DISK is not an absolute path: it names a folder on whichever drive is current.
+    has_disk = Path(DISK).is_absolute() and os.access(DISK, os.W_OK)
+    use_default = "TMPDIR" in os.environ or not has_disk
     parent = Path(tempfile.gettempdir() if use_default else DISK).absolute()
     if not _directory_in(parent, PREFIX).exists():  # Somebody has cleaned up.
         _directory_in.cache_clear()

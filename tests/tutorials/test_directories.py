@@ -3,9 +3,12 @@
 import os
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import pytest
+
+from minikafka.tutorials import directories
 
 pytestmark = pytest.mark.slow
 
@@ -36,3 +39,12 @@ def test_a_start_removes_the_directories_of_dead_kernels_only(tmp_path: Path):
         assert kept.exists()
         assert not left.exists()
     assert list(tmp_path.iterdir()) == []
+
+
+def test_a_path_that_is_not_absolute_is_not_chosen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    """On Windows, /var/tmp is such a path, and it may exist."""
+    (tmp_path / "var/tmp").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("TMPDIR", raising=False)
+    monkeypatch.setattr(directories, "DISK", "var/tmp")
+    assert directories.course_directory().parent == Path(tempfile.gettempdir())
