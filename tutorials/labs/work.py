@@ -16,10 +16,8 @@ Two more kinds print the same lines to a simulated slow output, where each line 
 import os
 import threading
 import time
-from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from functools import cached_property, partial
-from typing import Any, BinaryIO, Final, Literal, TextIO
+from typing import Final, Literal
 
 from ...client.record import ConsumerRecord
 from ...client.work.runners import Concurrency, Inline, Pool, Processes
@@ -39,17 +37,21 @@ POOL_MAX: Final = 10
 _CONSOLE: Final = threading.Lock()
 """Held while the console shows a line."""
 
-_OPENING: Final = threading.Lock()
-
 
 class Handler:
     """Processes records in any thread or process, and adds the start and end to the journal."""
 
     def __init__(self, kind: Kind, parts: int, journal: str) -> None:
-        """Open no files: the handler may be pickled and sent to another process first."""
+        """Open the journal, which is a path, and the null device; `close` closes them."""
         self._kind: Kind = kind
         self._parts = parts
         self._journal = journal
+        self._journal_file = open(journal, "ab", buffering=0)  # noqa: SIM115
+        self._null_device = open(os.devnull, "w", buffering=1, encoding="utf-8")  # noqa: SIM115
+
+    def __reduce__(self) -> tuple[type["Handler"], tuple[Kind, int, str]]:
+        """Let another process create its own handler, because open files cannot be pickled."""
+        return Handler, (self._kind, self._parts, self._journal)
 
     def __call__(self, record: ConsumerRecord) -> None:
         """Process the record, whose value is its id."""
@@ -70,24 +72,21 @@ class Handler:
 
     def close(self) -> None:
         """Close the files that the handler has opened in this process."""
-        if "_journal_file" in self.__dict__:
-            self._journal_file.close()
-        if "_null_device" in self.__dict__:
-            self._null_device.close()
+        self._journal_file.close()
+        self._null_device.close()
 
-    @cached_property
-    def _do(self) -> Callable[[int, int], None]:
+    def _do(self, part: int, parts: int) -> None:
         match self._kind:
             case "printing":
-                return self._print
+                self._print(part, parts)
             case "waiting":
-                return _wait
+                _wait(part, parts)
             case "computing":
-                return _compute
+                _compute(part, parts)
             case "console":
-                return partial(self._print_slowly, _CONSOLE)
+                self._print_slowly(_CONSOLE, part, parts)
             case "network":
-                return partial(self._print_slowly, nullcontext())
+                self._print_slowly(nullcontext(), part, parts)
 
     def _print(self, part: int, parts: int) -> None:
         for count in share(COUNTS, part, parts):
@@ -98,21 +97,6 @@ class Handler:
             with output:
                 print(count, file=self._null_device)
                 time.sleep(LINE_S)
-
-    @cached_property
-    def _null_device(self) -> TextIO:
-        return self._open_once("_null_device", partial(open, os.devnull, "w", buffering=1))
-
-    @cached_property
-    def _journal_file(self) -> BinaryIO:
-        return self._open_once("_journal_file", partial(open, self._journal, "ab", buffering=0))
-
-    def _open_once(self, name: str, open_file: Callable[[], Any]) -> Any:
-        """Since Python 3.12, several threads can be in a cached property at once."""
-        with _OPENING:
-            if name not in self.__dict__:
-                self.__dict__[name] = open_file()
-            return self.__dict__[name]
 
 
 def _wait(part: int, parts: int) -> None:

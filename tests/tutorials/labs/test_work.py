@@ -1,5 +1,6 @@
 """A record's work, whole or cut into parts, is all done and written down once."""
 
+import pickle
 import threading
 import time
 from contextlib import closing
@@ -53,6 +54,16 @@ def test_the_console_takes_one_line_at_a_time_and_the_network_many(
             handler(record(1))
     assert is_held == [True] * PARTS
     assert not all_parts.broken
+
+
+def test_a_pickled_handler_opens_the_same_journal(tmp_path: Path):
+    journal = tmp_path / "journal"
+    with closing(Handler("printing", 1, str(journal))) as handler:
+        handler(record(1))
+        pickled = pickle.dumps(handler)
+    with closing(pickle.loads(pickled)) as copy:  # noqa: S301
+        copy(record(2))
+    assert [entry.id for entry in entries(journal.read_bytes())] == [1, 2]
 
 
 def test_the_parts_make_the_whole():
