@@ -1,6 +1,6 @@
 """`minikafka tutorial`: write your own broker, chapter by chapter.
 
-copy    copies the notebooks into the reader's folder          tutorials/course_copy.py
+copy    copies notebooks and demos into the reader's folder    tutorials/course_copy.py
 start   writes the broker of a chapter, finished or unsolved   tutorials/stages.py
 check   tests a reader's broker against a chapter              tutorials/checks, tutorials/checker
 """
@@ -51,7 +51,7 @@ def tutorial() -> None:
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 @language_option
 def copy(directory: Path, language: str) -> None:
-    """Copy the tutorial's notebooks into DIRECTORY, to work in them.
+    """Copy the tutorial's notebooks and demos into DIRECTORY.
 
     The directory is created if necessary. Files that exist stay as they are.
 

@@ -9,7 +9,7 @@ language      translates their stories and hints
 workshop      what readers do in a chapter: continue their broker, check it, solve exercises
 kernel        lets readers interrupt a cell and run it again
 directories   temporary directories, which are removed even after a kernel's crash
-course_copy   copies the notebooks into a reader's folder
+course_copy   copies the notebooks and the demos into a reader's folder
 exercises     tests of their solutions
 time_limit    ends a solution that does not finish
 classroom     brokers, workers and colours for the notebooks

@@ -1,4 +1,4 @@
-"""Copies the notebooks into a reader's folder, for `minikafka tutorial copy`.
+"""Copies the notebooks and the demos into a reader's folder, for `minikafka tutorial copy`.
 
 A copy has no output, so that readers see only their own results. The documentation is not
 installed with the package, so a link to it becomes the name of its file in the repository.
@@ -15,6 +15,7 @@ from ..hosting.installation import is_installed
 from ..registry.formats.parsing import PACKAGES as REGISTRY_PACKAGES
 
 LANGUAGES: Final = {"en": Path(__file__).parent, "ko": Path(__file__).parent / "ko"}
+DEMOS: Final = Path(__file__).parent / "demos"
 PAGES: Final = ("choosing_values.md", "interview_questions.md")
 PACKAGES: Final = {
     "jupyterlab": "jupyterlab",
@@ -37,16 +38,13 @@ def copy_course(directory: Path, language: str) -> tuple[list[str], list[str]]:
 
     Raises OSError.
     """
-    folder = LANGUAGES[language]
-    names = [*sorted(path.name for path in folder.glob("[0-9]*.ipynb")), *PAGES]
-    directory.mkdir(parents=True, exist_ok=True)
-    kept = [name for name in names if os.path.lexists(directory / name)]
-    written = [name for name in names if name not in kept]
+    texts = _chapters(language) | _demos()
+    kept = [name for name in texts if os.path.lexists(directory / name)]
+    written = [name for name in texts if name not in kept]
     for name in written:
-        convert = _notebook if name.endswith(".ipynb") else _with_local_links
-        text = convert((folder / name).read_text(encoding="utf-8"), names)
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
         try:
-            (directory / name).write_text(text, encoding="utf-8")
+            (directory / name).write_text(texts[name], encoding="utf-8")
         except OSError:
             (directory / name).unlink(missing_ok=True)  # The next attempt would keep a part.
             raise
@@ -58,13 +56,37 @@ def missing_packages() -> list[str]:
     return [package for module, package in PACKAGES.items() if not is_installed(module)]
 
 
+def _chapters(language: str) -> dict[str, str]:
+    """Return the text of each notebook and page, by its name in the copy."""
+    folder = LANGUAGES[language]
+    names = [*sorted(path.name for path in folder.glob("[0-9]*.ipynb")), *PAGES]
+    texts: dict[str, str] = {}
+    for name in names:
+        convert = _notebook if name.endswith(".ipynb") else _with_local_links
+        texts[name] = convert((folder / name).read_text(encoding="utf-8"), names)
+    return texts
+
+
+def _demos() -> dict[str, str]:
+    """Return the text of each file of the demos, by its path in the copy."""
+    names = [path.name for path in DEMOS.iterdir()]
+    texts: dict[str, str] = {}
+    for path in sorted([*DEMOS.glob("*.md"), *DEMOS.rglob("*.py")]):
+        text = path.read_text(encoding="utf-8").replace("tutorials/demos/", "demos/")
+        name = path.relative_to(DEMOS.parent).as_posix()
+        texts[name] = _with_local_links(text, names) if path.suffix == ".md" else text
+    return texts
+
+
 def _notebook(text: str, names: Collection[str]) -> str:
     notebook = json.loads(text)
     for cell in notebook["cells"]:
         if cell["cell_type"] == "code":
             cell.update(outputs=[], execution_count=None)
         else:
-            cell["source"] = _with_local_links("".join(cell["source"]), names)
+            # The sources mark quoted code as `py`, a name that JupyterLab does not highlight.
+            source = "".join(cell["source"]).replace("```py\n", "```python\n")
+            cell["source"] = _with_local_links(source, names)
     return json.dumps(notebook, ensure_ascii=False, indent=1) + "\n"
 
 

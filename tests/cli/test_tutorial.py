@@ -1,5 +1,6 @@
 """`minikafka tutorial`: writes and checks the broker that readers build."""
 
+import tomllib
 from pathlib import Path
 
 import nbformat
@@ -104,9 +105,23 @@ def test_copy_writes_notebooks_without_output_or_dead_links(
         originals = nbformat.read(course_copy.LANGUAGES[language] / path.name, 4).cells
         assert code == [(cell.source, []) for cell in originals if cell.cell_type == "code"]
         texts += [cell.source for cell in cells if cell.cell_type == "markdown"]
+    assert not any("```py\n" in text for text in texts)  # JupyterLab would not highlight it.
     targets = {target for text in texts for target in LINK.findall(text) if "://" not in target}
     assert "01_a_log_is_a_file.ipynb" in targets
     assert [each for each in targets if not (folder / each.partition("#")[0]).exists()] == []
+
+
+def test_copy_brings_the_demos_which_are_part_of_the_package(minikafka: Command):
+    minikafka("tutorial", "copy", ".")
+    copies = {path for path in Path("demos").rglob("*") if path.is_file()}
+    assert Path("demos/invoices/billing/tasks.py") in copies
+    assert "python demos/producer.py" in Path("demos/producer.py").read_text()
+    targets = LINK.findall(Path("demos/README.md").read_text())
+    assert "producer.py" in targets
+    assert [each for each in targets if not Path("demos", each).exists()] == []
+    project = tomllib.loads((notebooks.TUTORIALS.parent / "pyproject.toml").read_text())
+    patterns = project["tool"]["setuptools"]["package-data"]["minikafka.tutorials"]
+    assert copies <= {path for pattern in patterns for path in Path().glob(pattern)}
 
 
 def test_copy_keeps_the_readers_work_and_restores_a_deleted_chapter(minikafka: Command):
