@@ -11,7 +11,7 @@ kernel        lets readers interrupt a cell and run it again
 directories   temporary directories, which are removed even after a kernel's crash
 course_copy   copies the notebooks and the demos into a reader's folder
 exercises     tests of their solutions
-time_limit    ends a solution that does not finish
+time_limit    ends a solution that does not finish, or fills the memory
 classroom     brokers, workers and colours for the notebooks
 group_members consumers in processes of their own, for chapter 7
 joining       measures the pauses when a member joins, for chapter 7

@@ -15,6 +15,7 @@ from itertools import pairwise
 from types import FrameType
 from typing import Final
 
+from .checks.loops import EndlessLoop
 from .directories import course_directory
 from .workshop import say
 
@@ -25,17 +26,23 @@ def set_up_kernel() -> None:
     """Remove the directories of dead kernels, and let an interrupted cell say so in one line."""
     if get_ipython := getattr(builtins, "get_ipython", None):  # A chapter also runs as a script.
         shell = get_ipython()
-        shell.set_custom_exc((KeyboardInterrupt, CancelledError), _report_interrupt)
+        shell.set_custom_exc((KeyboardInterrupt, CancelledError, EndlessLoop), _report_stop)
         shell.events.register("pre_run_cell", _take_over_sigint)  # The kernel resets the handler.
         _take_over_sigint()
         sys.unraisablehook = _repeat_ignored_interrupt
     course_directory()
 
 
-def _report_interrupt(*_: object, **__: object) -> None:
+def _report_stop(
+    _shell: object, _kind: type, error: BaseException, *_: object, **__: object
+) -> None:
     if pyplot := sys.modules.get("matplotlib.pyplot"):
         pyplot.close("all")  # Jupyter would show the unfinished figures.
-    say(INTERRUPTED)
+    if isinstance(error, EndlessLoop):
+        traceback.clear_frames(error.__traceback__)  # Frees what the loop has collected.
+        say(error.summary())
+    else:
+        say(INTERRUPTED)
 
 
 def _take_over_sigint(*_: object) -> None:

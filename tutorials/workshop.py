@@ -33,6 +33,7 @@ from .checker.story import as_html
 from .checks.check import check as run_checks
 from .checks.check import claims_before
 from .checks.functions import import_file
+from .checks.loops import fills_memory
 from .checks.missing import Missing
 from .checks.programs import ReaderBroker
 from .course_copy import LANGUAGES
@@ -51,7 +52,7 @@ from .stages import (
     with_function_of,
     with_solution,
 )
-from .time_limit import TimeIsUp, call_within
+from .time_limit import MemoryIsFull, TimeIsUp, call_within
 
 MY_BROKER: Final = Path("my_broker.py")
 EXERCISE_LIMIT_S: Final = 10.0
@@ -243,6 +244,8 @@ def _explained(error: Exception, answer: Any) -> str:
     if not lines:
         line = code.co_firstlineno
         return f"The function in line {line} takes or returns the wrong kind of value: {reason}."
+    if isinstance(error, MemoryIsFull):
+        return fills_memory(lines[-1]).summary()
     if is_late:
         return f"Line {lines[-1]} does not finish."
     return f"Line {lines[-1]} raises {reason}."

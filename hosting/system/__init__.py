@@ -7,7 +7,7 @@ clock          a monotonic clock that tests cannot freeze
 files          opens, flushes, locks, renames and deletes files
 first_process  does the job of `init` in a container
 keepalive      probes idle connections
-measurements   the machine's load and a program's flushes, for the course
+measurements   the machine's load, and a program's memory and flushes, for the course
 names          looks up host names
 processes      starts, pauses, limits and ends processes
 secret_file    a temporary file for a key

@@ -9,6 +9,7 @@ replication  chapter 8: leaders that fail, and followers that replace them
 programs     the file as a process, and connections to it; child.py starts it
 records      the requests that write and read records
 story        finds the first lost or duplicated record, and tells how it happened
+loops        stops an endless loop before it fills the memory
 disk         imitates a power failure
 fields       names the field of a response that cannot be read
 """

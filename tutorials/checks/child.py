@@ -9,11 +9,13 @@ disk.py notes its flushes in JOURNAL.
 
 import faulthandler
 import os
-import runpy
 import sys
+from pathlib import Path
+from types import ModuleType
 
 from ...hosting.system.processes import on_end_of_input
 from .disk import note_flushes
+from .loops import run_with_limits
 
 
 def _print_stacks_and_exit() -> None:
@@ -26,4 +28,5 @@ if __name__ == "__main__":
     note_flushes(sys.argv[1])
     del sys.argv[:2]
     sys.path.insert(0, os.path.dirname(sys.argv[0]))
-    runpy.run_path(sys.argv[0], run_name="__main__")
+    program = sys.modules["__main__"] = ModuleType("__main__")
+    run_with_limits(Path(sys.argv[0]), program)

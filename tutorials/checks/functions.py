@@ -25,6 +25,7 @@ from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record, build_batch, iterate
 from ..directories import temporary_directory
 from .disk import FLUSH_HINT, cut_power, note_flushes
+from .loops import run_with_limits
 from .missing import Missing, claim, expect
 
 TIMEOUT_S: Final = 20.0
@@ -146,7 +147,7 @@ def import_file(file: Path, chapter: int) -> Any:
         raise Missing(f"{file.name} is not a Python file.", "Its name must end in .py.")
     module = importlib.util.module_from_spec(specification)
     sys.modules["my_broker"] = module  # Dataclasses look their module up there.
-    specification.loader.exec_module(module)
+    run_with_limits(file, module)
     for name, (added_in, stand_in) in LATER_FUNCTIONS.items():
         if chapter < added_in and hasattr(module, "encode_batch"):  # The file has reached them.
             setattr(module, name, stand_in)

@@ -1,7 +1,11 @@
 """The exception that ends a check."""
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from itertools import islice
+from typing import Any, Final
+
+MAX_ELEMENTS: Final = 10_000
+"""The most that are read from an answer, which may be an endless generator."""
 
 
 class Missing(Exception):
@@ -33,7 +37,10 @@ def expect(condition: object, problem: str, hint: str) -> None:
 
 def has_elements(answer: Any, expected: set[object]) -> bool:
     """Return whether an answer, such as a set, a list or a range, has exactly these elements."""
-    return hasattr(answer, "__iter__") and set(answer) == expected
+    if not hasattr(answer, "__iter__"):
+        return False
+    elements = list(islice(answer, MAX_ELEMENTS))
+    return len(elements) < MAX_ELEMENTS and set(elements) == expected
 
 
 def claim(check: Callable[..., None]) -> str:

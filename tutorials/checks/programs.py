@@ -48,6 +48,7 @@ from ..stages import TASKS
 from .disk import cut_power
 from .fields import first_bad_field
 from .functions import POLL_S, kill, line_in_stack, start_child
+from .loops import EndlessLoop
 from .missing import Missing, expect
 
 HOST: Final = "127.0.0.1"
@@ -187,6 +188,8 @@ class ReaderBroker:
 
     def last_words(self) -> str:
         """Return a sentence with the last line of its output; for an exception, also its place."""
+        if loop := re.search(rf"\.{EndlessLoop.__name__}: (.+)", self._output):
+            return loop[1]  # These sentences are ours, and have translations.
         lines = [line for line in self._output.splitlines() if line.strip(" -\t")]
         if not lines:
             return ""

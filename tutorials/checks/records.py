@@ -20,6 +20,8 @@ ACKS_ALL: Final = -1
 CONSUMER: Final = -1
 EARLIEST: Final = -2
 LATEST: Final = -1
+MAX_RECORDS: Final = 100_000
+"""Far more than any check writes to a partition."""
 TIME_MS: Final = 1_700_000_000_000
 
 
@@ -93,6 +95,11 @@ def fetch(broker: ReaderBroker, topic: str, offset: int = 0) -> dict[int, str]:
             "Return the bytes of the file from the batch with this offset on.",
         )
         values |= more
+        expect(
+            len(values) <= MAX_RECORDS,
+            "Fetch returns more records than were written.",
+            "Return the bytes of the file as they are.",
+        )
         offset = max(more) + 1
     return values
 

@@ -6,6 +6,7 @@ assert sys.platform != "win32"
 
 import fcntl
 import os
+import resource
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -17,6 +18,15 @@ CAN_MEASURE_LATENCY: bool = True
 def load_average() -> float | None:
     """Return the mean number of runnable processes in the last minute; None if it is unknown."""
     return os.getloadavg()[0]
+
+
+def resident_bytes() -> int:
+    """Return the physical memory that this process uses; without /proc, the most it has used."""
+    try:
+        return int(Path("/proc/self/statm").read_bytes().split()[1]) * resource.getpagesize()
+    except OSError:
+        unit_bytes = 1 if sys.platform == "darwin" else 1024
+        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * unit_bytes
 
 
 def watch_flushes(note: Callable[[int, int | None], None]) -> None:

@@ -4,12 +4,35 @@ import sys
 
 assert sys.platform == "win32"
 
+import ctypes
 import os
 from collections.abc import Callable
+from ctypes.wintypes import DWORD, HANDLE
 from typing import Any
 
 CAN_MEASURE_LATENCY: bool = False
 """Timers have steps of 15.6 ms, and so has the clock before Python 3.13."""
+
+
+class _MemoryCounters(ctypes.Structure):
+    """PROCESS_MEMORY_COUNTERS, of which only the working set is used."""
+
+    _fields_ = (
+        ("size", DWORD),
+        ("page_faults", DWORD),
+        ("peak_working_set", ctypes.c_size_t),
+        ("working_set", ctypes.c_size_t),
+        ("pools_and_page_file", ctypes.c_size_t * 6),
+    )
+
+
+def resident_bytes() -> int:
+    """Return the size of this process's working set."""
+    counters, this_process = _MemoryCounters(), HANDLE(-1)
+    ctypes.windll.kernel32.K32GetProcessMemoryInfo(
+        this_process, ctypes.byref(counters), ctypes.sizeof(counters)
+    )
+    return counters.working_set
 
 
 def load_average() -> float | None:

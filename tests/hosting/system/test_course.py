@@ -2,6 +2,7 @@
 
 import contextlib
 import socket
+import subprocess
 import sys
 import threading
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.tutorials import small_broker, workshop
-from minikafka.tutorials.checks import functions, programs
+from minikafka.tutorials.checks import functions, loops, programs
 from minikafka.tutorials.checks.check import check
 from minikafka.tutorials.checks.missing import Missing
 from minikafka.tutorials.labs.load_levelling import Plan, Run
@@ -18,6 +19,13 @@ from minikafka.tutorials.stages import stage
 from ...support.console import Console
 from ...support.waiting import DEADLINE_S
 
+GREEDY_ANSWER = """\
+import time
+from minikafka.tutorials.workshop import check
+def split_frames(data):
+    messages = [b"x" * 1_000_000 for _ in range(150)]; time.sleep(60)
+check("4.1", split_frames)
+"""
 SILENT_BROKER = """\
 import socket, sys, threading
 def metadata(): report = socket.create_connection({address}); threading.Event().wait()
@@ -89,6 +97,15 @@ def test_an_exercise_that_waits_gets_its_line_and_does_not_continue(capsys, monk
     released.set()
     threads[0].join(DEADLINE_S)
     assert [each.is_alive() for each in threads] == [False]
+
+
+@pytest.mark.slow
+def test_an_exercise_that_fills_the_memory_is_stopped():
+    """It needs a new process, because macOS reports the most memory that a process has used."""
+    done = subprocess.run(
+        [sys.executable, "-Pc", GREEDY_ANSWER], capture_output=True, text=True, timeout=DEADLINE_S
+    )
+    assert loops.fills_memory(4).summary() in done.stdout
 
 
 def test_a_file_with_the_line_ends_of_windows_needs_no_copy(file: Path, monkeypatch):
