@@ -415,7 +415,8 @@ consumer.close()
 The full broker regularly stores its [recovery point](../docs/glossary.md#log), the offset up to
 which the disk has confirmed the log. Damage after this offset is a torn write, and is cut off.
 Damage before it means that the disk has lost acknowledged records. Then the broker does not open
-the partition, and logs an error. The code is in `broker/log/recovery.py`, and
+the partition, and logs an error. In a cluster, it gets the records back from another broker
+(chapter 14). The code is in `broker/log/recovery.py`, and
 [Durability](../docs/decisions/durability.md) has the reasons.
 
 ## What to remember

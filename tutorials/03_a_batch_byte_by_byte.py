@@ -110,7 +110,8 @@ for name, letter in HEADER.items():
 - **attributes** include the compression method (0: none).
 - **last offset delta** is the offset of the last record minus the offset of the first one. In this
   batch, the records have the offsets 0, 1 and 2.
-- The **timestamps** are in milliseconds since 1970.
+- The **timestamps** are in milliseconds since 1970. The "last" one is the highest in the batch,
+  which need not be that of the last record: a producer can give each record any time.
 - **Producer id**, **producer epoch** and **sequence number** identify repeated batches (chapter 5),
   and the **leader epoch** is for replication (chapter 8). -1 stands for "none".
 
@@ -372,7 +373,8 @@ So minikafka spends no processor time on compression, unless the topic demands a
 The full broker checks a batch when it arrives, before it writes it to the log
 (`protocol/batch.py::validate_batch`). If the batch is damaged, the producer gets an error code. The
 broker then sets only two fields: the offset, which the producer does not know, and the leader
-epoch. The checksum does not cover them, so it stays valid.
+epoch. The checksum does not cover them, so it stays valid. (A topic with
+`message.timestamp.type=LogAppendTime` also gets the broker's time, and so a new checksum.)
 
 ## What to remember
 

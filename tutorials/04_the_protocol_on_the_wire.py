@@ -299,6 +299,9 @@ only for its first questions. Then it connects to the addresses in the Metadata 
   eight handle the requests (`num.network.threads`, `num.io.threads`).
 - **Create topics yourself.** By default, a topic that Kafka creates on first use has one partition
   and no copy on another broker. `auto.create.topics.enable=false` turns this off.
+- **Two responses differ from yours.** In a Metadata request, an empty list means no topics, and a
+  null list (length -1) means all. And with `UNSUPPORTED_VERSION`, Kafka lists only the versions of
+  ApiVersions itself, so the client has to ask again.
 
 ## Exercises
 

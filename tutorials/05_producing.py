@@ -53,6 +53,10 @@ with the setting [acks](../docs/glossary.md#replication):
 broker has one copy, and your `Log.append` always waits for `fsync`. So in your broker, `1` and
 `all` mean the same for now: an acknowledged record survives even a power failure.
 
+In a cluster, the leader can be the only replica that is still in sync, and `all` then means one
+copy. The topic's setting `min.insync.replicas` prevents that: with 2, the broker refuses a write
+with `acks=all` unless at least two replicas are in sync (chapter 8).
+
 ## A lost response
 
 A producer that gets no response sends the records again. Here the response to the first attempt at
@@ -81,8 +85,9 @@ lost request. If it did not try again, a lost request would mean a lost payment.
 
 But the broker can recognise the second attempt, if the producer **numbers its records**. Producers
 send several records together, in a [batch](../docs/glossary.md#log). The batch contains the id of
-the producer and the number of its first record, which is called the **sequence number**. The broker
-remembers the offset of each batch:
+the producer and the number of its first record, which is called the **sequence number**. The
+producer counts separately for each partition, from 0. The broker remembers the offset of each
+batch:
 """
 
 # %%
@@ -317,8 +322,9 @@ The idempotent one has not.
 
 Idempotence covers only the producer's own retries, and **ends with its session**. A producer that
 restarts gets a new id. If your program then sends the payment again, or simply calls `produce`
-twice, the broker stores it twice. Give each payment an id that consumers can recognise, or use
-transactions (chapter 12).
+twice, the broker stores it twice. Give each payment an id that consumers can recognise.
+Transactions (chapter 12) do not replace this id: a payment that the program sends again in a second
+transaction is committed twice.
 
 ## Why producers send batches
 

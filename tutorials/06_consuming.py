@@ -383,6 +383,8 @@ In the next chapter, consumers save their offsets in your broker.
   turn this off and commit after processing.
 - **Zero-copy needs plain connections.** With TLS, the broker has to read the records to encrypt
   them.
+- **A search by time finds a record**, even in the middle of a batch. Your `find_offset` returns the
+  start of that batch, so a consumer may also get a few older records.
 
 ## Exercises
 

@@ -116,9 +116,15 @@ to a client. So it uses the response to a heartbeat to tell ann that she has to 
 Heartbeats also show that a member is alive: after a time without one, the **session timeout**, the
 coordinator removes the member.
 
-Each rebalance starts a new **generation** of the group. Commits contain the generation, and the
-coordinator rejects those of an older one. So a member that was removed cannot overwrite the offsets
-of its successor.
+A busy member may keep sending heartbeats, but not join again. The coordinator waits for it up to
+the **rebalance timeout**, and then continues without it. Consumers send their
+`max.poll.interval.ms` as this timeout, five minutes by default, and the highest one in the group
+counts. So one slow member can hold up a rebalance for that long. Your broker speaks the first
+version of JoinGroup, in which the session timeout serves for both.
+
+Each rebalance starts a new **generation** of the group. Commits contain the member's id and its
+generation. The coordinator rejects a commit if it does not know the member, or else if the
+generation is an older one. So a member cannot overwrite the offsets of its successor.
 
 In this protocol, a client assigns the partitions, and the broker only forwards the result. (The
 group leader is a client. Do not confuse it with the leader of a partition, which is a broker:
@@ -607,8 +613,8 @@ check("7.3", (committed_offset, processed_twice))
 """
 <details><summary>Solution</summary>
 
-ann's commit contains the old generation, so the coordinator rejects it. But it cannot undo her
-work:
+ann is no longer in the group, so the coordinator rejects her commit as that of an unknown member.
+But it cannot undo her work:
 
 ```python
 committed_offset = 9

@@ -651,6 +651,8 @@ in the page cache of these brokers.) In these cases, records can be lost:
 - **The defaults are not safe.** The replication factor and `min.insync.replicas` are both 1. The
   usual choice is 3 and 2, with `acks=all`. With too few in-sync replicas, producers get the error
   `NotEnoughReplicas`.
+- **`min.insync.replicas` is capped at the replication factor.** With one replica and a minimum of
+  2, Kafka acknowledges records that have a single copy. So set both values.
 - **A slow follower stays in sync for 30 s** (`replica.lag.time.max.ms`), and `acks=all` waits for
   it for so long.
 - **Replicas do not add throughput.** Producers write to the leader, and by default consumers read

@@ -588,6 +588,7 @@ check("9.3", quorum.leader())
 ```
 
 There is no leader, even if the remaining voter was the leader before. It stops leading when it does
-not hear from a majority. Otherwise, two parts of a divided network could make different decisions.
+not hear from a majority. Without one, it could not commit a decision anyway. Resigning tells the
+brokers to look for another controller, which the other part of a divided network may have elected.
 </details>
 """

@@ -605,7 +605,8 @@ Chapter 8 lists the cases in which a failure can lose records, such as `acks=1`,
   of the disk. This is enough as long as one in-sync replica keeps running.
 - **Eligible leader replicas.** With fewer than `min.insync.replicas` in sync, the high watermark
   stops. So a replica that drops out at this point still has all acknowledged records. Kafka
-  remembers it, and can elect it if no replica is in sync (KIP-966).
+  remembers it, and can elect it if no replica is in sync (KIP-966). So Kafka also removes the last
+  in-sync replica when it fails, and the list can be empty.
 - **Leaders move back.** Every five minutes, the controller returns each partition to its first
   replica, the *preferred leader*, if that is in sync. This spreads the load again.
 

@@ -173,14 +173,19 @@ written one to each partition of the transaction, and each has its own offset. C
 The second transaction has no marker: it is still open.
 
 Both producers have the same producer id (chapter 5), because both have the transactional id
-`transfers`. The **producer epoch** tells them apart. The broker raises it by one whenever a
-transaction ends or a producer starts, and refuses requests with an older one:
+`transfers`. The **producer epoch** tells them apart. The broker raises it whenever a producer
+starts, and refuses requests with an older one. For minikafka's producer, it also raises it at the
+end of each transaction:
 
 | epoch | began when | used for |
 |---|---|---|
 | 0 | the first producer started | its record |
 | 1 | it committed | the marker; its next transaction would have this epoch, too |
 | 2 | the second producer started | the record of the open transaction |
+
+A new epoch for each transaction needs a client with the newer transaction protocol (KIP-890), such
+as the Java producer since Kafka 4.0. With other clients, such as confluent-kafka 2.16, successive
+transactions of one producer have the same epoch.
 
 ## The last stable offset
 
@@ -310,6 +315,10 @@ coordinator**, which is chosen by the transactional id, as a group coordinator i
 
 If the coordinator fails after step 2, the next one finds `PrepareCommit` in the log and writes the
 missing markers. If it fails before, there is no decision, and the transaction can still be aborted.
+
+"All or none" does not mean "at the same moment". The markers arrive one by one, and another open
+transaction can hold up one of the partitions. So even with `read_committed`, a consumer can see
+Alice's -10 for a while without Bob's +10. A transaction only promises that the rest will follow.
 
 In the source, `broker/transaction/transaction.py` makes these decisions.
 """
@@ -461,7 +470,7 @@ delivers at least once. [The outbox](../docs/outbox.md) has the details, also fo
 ## What to remember
 
 - A transaction writes records to several partitions: consumers with `read_committed` get all of
-  them or none.
+  them or none, but may get those of one partition earlier than the others.
 - A marker in each partition says whether the transaction was committed or aborted.
 - An open transaction holds up these consumers until it ends, at the latest after its timeout.
 - A new producer with the same transactional id gets a higher epoch, which fences the old one.

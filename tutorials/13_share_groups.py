@@ -345,8 +345,8 @@ For your own program, one table says
   Kafka"). The Java class is `KafkaShareConsumer`, and not every other client has one.
 - **The defaults are the same**: locks of 30 s, five deliveries, a window of 2,000 records, and up
   to 200 members.
-- **A member gets whole batches** by default, even if they have more than `max.poll.records`. To
-  spread slow jobs evenly, set `share.acquire.mode=record_limit`.
+- **A member gets whole batches** by default, even if they have more than `max.poll.records` or
+  reach beyond the window. To spread slow jobs evenly, set `share.acquire.mode=record_limit`.
 
 ## Exercises
 

@@ -246,8 +246,9 @@ minutes. As on any server, also watch that the process runs and that the disk ha
 
 - **The steps are the same, with other tools.** `kafka-reassign-partitions.sh` moves partitions, and
   `kafka-topics.sh --describe --under-replicated-partitions` shows what a restart has to wait for.
-- **A broker does not repair a flipped bit.** Usually a consumer notices the wrong checksum. An
-  operator then makes an intact replica the leader, and has the damaged one copied again.
+- **A broker does not repair a flipped bit.** The Java consumer notices the wrong checksum, but
+  confluent-kafka returns the damaged record unless you set `check.crcs=true`. An operator has to
+  make an intact replica the leader, and have the damaged one copied again.
 - **Metrics come through JMX**, Java's interface for monitoring, as `OfflinePartitionsCount` and
   `UnderReplicatedPartitions`. The lag of a group comes from its consumers or a separate exporter.
 

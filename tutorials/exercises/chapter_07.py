@@ -45,7 +45,7 @@ def exercise_3(answers: tuple[int, set[int]]) -> None:
     expect(
         committed_offset != 7,
         "The commit of a removed member does not count.",
-        "ann's commit contains the generation in which she was a member.",
+        "The coordinator no longer knows ann's member id.",
     )
     expect(
         committed_offset == 9,
