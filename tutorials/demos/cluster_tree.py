@@ -2,9 +2,9 @@
 
 Usage:
 
-    minikafka serve                                 in one terminal
-    python tutorials/demos/cluster_tree.py          in another one
-    python tutorials/demos/cluster_tree.py --once   prints the tree once
+    minikafka serve  # in one terminal
+    python tutorials/demos/cluster_tree.py  # in another one
+    python tutorials/demos/cluster_tree.py --once  # prints the tree once
 """
 
 import asyncio

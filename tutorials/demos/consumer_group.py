@@ -2,8 +2,8 @@
 
 Usage:
 
-    minikafka serve                                 in one terminal
-    python tutorials/demos/consumer_group.py        in another one
+    minikafka serve  # in one terminal
+    python tutorials/demos/consumer_group.py  # in another one
 """
 
 import asyncio

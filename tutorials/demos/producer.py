@@ -2,8 +2,8 @@
 
 Usage:
 
-    minikafka serve                                 in one terminal
-    python tutorials/demos/producer.py              in another one
+    minikafka serve  # in one terminal
+    python tutorials/demos/producer.py  # in another one
 """
 
 from minikafka import Producer

@@ -2,8 +2,8 @@
 
 Usage:
 
-    minikafka serve                                 in one terminal
-    python tutorials/demos/worker_pool.py           in another one
+    minikafka serve  # in one terminal
+    python tutorials/demos/worker_pool.py  # in another one
 """
 
 import threading
