@@ -6,6 +6,7 @@ import nbclient
 import nbformat
 import pytest
 
+from minikafka.tutorials.checks.loops import fills_memory
 from minikafka.tutorials.kernel import INTERRUPTED
 
 from .notebooks import unix_sockets
@@ -64,3 +65,15 @@ def test_an_interrupted_cell_says_so_and_completes_its_import(tmp_path: Path):
     client.execute(cwd=tmp_path)
     printed = [[each.get("text", each) for each in cell.outputs] for cell in notebook.cells]
     assert printed == [[], *[[f"{INTERRUPTED}\n"]] * len(STOPPED), ["True None\n"]]
+
+
+@pytest.mark.slow
+def test_a_cell_whose_loop_fills_the_memory_gets_a_hint(tmp_path: Path):
+    loop = "found = []\nwhile len(found) < 60_000: found.append(b'x' * 10_000)"
+    (tmp_path / "my_broker.py").write_text(loop)
+    source = SET_UP + "from minikafka.tutorials.workshop import load_my_broker\nload_my_broker()"
+    notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(source)])
+    nbclient.NotebookClient(
+        notebook, config=unix_sockets(), timeout=120, allow_errors=True, coalesce_streams=True
+    ).execute(cwd=tmp_path)
+    assert [each.text.strip() for each in notebook.cells[0].outputs] == [fills_memory(2).summary()]

@@ -145,6 +145,8 @@ def test_the_overview_tells_groups_from_queues_and_names_internal_replicas(ui, c
         partitions = admin.describe_topics(["__consumer_offsets"])[0].partitions
     replicas = page.locator(".card").first.locator("dd").last
     expect(replicas.locator("small")).to_contain_text(f"({len(partitions)} ")
+    nodes = page.request.get(f"{ui.url.partition('#')[0]}api/cluster").json()["nodes"]
+    assert sum(each["internal_leads"] for each in nodes) == len(partitions)
 
 
 @pytest.mark.parametrize("key", [None, b"alice"])

@@ -104,3 +104,13 @@ async def test_the_command_waits_for_a_cluster():
         session, token = opened(lines[0])
         async with session, asyncio.timeout(DEADLINE_S):
             assert not (await Page(session, token).get("/api/cluster"))["is_reachable"]
+
+
+async def test_the_command_ui_accepts_the_name_of_its_proxy(shared_broker, monkeypatch):
+    monkeypatch.setenv("MINIKAFKA_UI_URL", "https://hub.example/{port}/")
+    options = ("-b", shared_broker.bootstrap_servers, "--listen", "127.0.0.1:0")
+    with started("ui", *options, lines=1) as (_, [line]):
+        port, token = line.partition("https://hub.example/")[2].split("/#token=")
+        async with ClientSession(f"http://127.0.0.1:{port}") as session:
+            assert (await Page(session, token).get("/api/cluster", Host="hub.example"))["can_write"]
+            assert (await Page(session, "").request("GET", "/api/cluster")).status == 403

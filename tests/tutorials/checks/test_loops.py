@@ -10,7 +10,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from minikafka.tutorials import kernel
 from minikafka.tutorials.checks import loops, records
 from minikafka.tutorials.checks.check import check
 from minikafka.tutorials.checks.functions import import_file
@@ -57,7 +56,7 @@ def test_a_check_stops_the_loop_and_gives_a_hint(file: Path, chapter: int, loop:
         "for each in b'apples': yield each",
     ],
 )
-def test_only_what_a_loop_adds_to_the_memory_counts(file: Path, loop: str, monkeypatch, capsys):
+def test_only_what_a_loop_adds_to_the_memory_counts(file: Path, loop: str, monkeypatch):
     line = write_mistake(file, 1, loop)
     used = iter([10**12, 10**12 + loops.MAX_GROWTH_BYTES, 10**12 + loops.MAX_GROWTH_BYTES + 1])
     monkeypatch.setattr(loops, "resident_bytes", used.__next__)
@@ -65,8 +64,7 @@ def test_only_what_a_loop_adds_to_the_memory_counts(file: Path, loop: str, monke
     with pytest.raises(EndlessLoop) as raised:
         list(import_file(file, 1).read_entries(BytesIO()))
     assert list(used) == []
-    kernel._report_stop(None, EndlessLoop, raised.value)
-    assert capsys.readouterr().out.strip() == fills_memory(line).summary()
+    assert raised.value.summary() == fills_memory(line).summary()
 
 
 def test_a_file_can_be_full_of_equal_entries(file: Path):
