@@ -1,8 +1,8 @@
 """The exception that ends a check."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
-from typing import Any, Final
+from typing import Any, Final, cast
 
 MAX_ELEMENTS: Final = 10_000
 """The most that are read from an answer, which may be an endless generator."""
@@ -39,7 +39,7 @@ def has_elements(answer: Any, expected: set[object]) -> bool:
     """Return whether an answer, such as a set, a list or a range, has exactly these elements."""
     if not hasattr(answer, "__iter__"):
         return False
-    elements = list(islice(answer, MAX_ELEMENTS))
+    elements = list(islice(cast(Iterable[object], answer), MAX_ELEMENTS))
     return len(elements) < MAX_ELEMENTS and set(elements) == expected
 
 
