@@ -194,6 +194,8 @@ class Peers:
             return ""
         if not self.voters:
             return f"cannot get the list of voters: {errors}"
+        if len(self.voters) - len(self.errors) >= majority_of(len(self.voters)):
+            return f"no controller is elected yet: {errors}"
         return f"no majority of {voter_list(self.voters)} is reachable: {errors}"
 
     def note_leader(self, epoch: int) -> None:

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from random import Random
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -188,6 +189,8 @@ async def test_peers_keep_the_error_of_a_node_until_it_responds() -> None:
             await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS)
         assert "no majority of voters 1, 2 is reachable: " in peers.blocked_by(-1)
         assert not peers.blocked_by(2)
+        with patch.dict(peers.voters, {3: ("127.0.0.1", 3)}):
+            assert "majority" not in peers.blocked_by(-1)
         assert peers.foreign_cluster is None  # One of two is not a majority.
         far.cluster_id = "c"
         assert await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
