@@ -72,14 +72,9 @@ class Resolver:
         name = self._names.get(host)
         if name is None or not name.addresses:
             return []
-        return [] if await self.answers_in_time(host) else name.addresses
-
-    async def answers_in_time(self, host: str) -> bool:
-        """Look up a name, and return whether that has succeeded before it is late."""
         look_up = self._look_up(host)
-        late_s = self._name(host).began_s + LATE_S
-        await asyncio.wait([look_up], timeout=late_s - look_up.get_loop().time())
-        return _has_answer(look_up)
+        await asyncio.wait([look_up], timeout=name.began_s + LATE_S - look_up.get_loop().time())
+        return [] if _has_answer(look_up) else name.addresses
 
     def if_moved(self, host: str, addresses: Collection[str], then: Callable[[], object]) -> None:
         """Look up a host in the background, and call `then` if it has none of these addresses."""

@@ -43,13 +43,13 @@ from typing import Final, TypeVar
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import ProtocolError
-from ...transport.addresses import is_name
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
 from ...transport.errors import (
     AuthenticationFailed,
     CannotConnect,
     KafkaTimeout,
+    NetworkException,
     NoToken,
     WrongCredentials,
     WrongSecurityProtocol,
@@ -80,6 +80,8 @@ REFUSAL_MS: Final = 500
 """How long after the pause of a channel its AuthenticationFailed still counts; then it is old."""
 IDLE_S: Final = 1.0
 """After so long without a response, a firewall or load balancer may have forgotten a connection."""
+UNCHECKED_S: Final = 2.0
+"""How long after a response `live_connection` assumes that the host is still there."""
 UNKNOWN_TOPIC_GRACE_MS: Final = 3000
 """How long to wait for an unknown topic or partition: brokers learn of new ones with a delay."""
 
@@ -299,15 +301,20 @@ class Network:
             if not await self.changed.wait(deadline_ms):
                 raise KafkaTimeout(self._unreachable(chosen, lane))
 
-    async def has_moved(self, connection: Connection) -> bool:
-        """Return whether the host of an idle connection has a new address; if so, that is closed.
+    async def live_connection(self, node_id: int, timeout_ms: int) -> Connection:
+        """Like `connection`, for a request that cannot be repeated if the connection breaks.
 
-        Call it before a request that cannot be repeated, and therefore has no `watch`.
+        The host of an idle connection may have rebooted or vanished without closing it. So such a
+        connection first gets a harmless request, and is replaced if that fails.
         """
-        if self._may_have_moved(connection):
-            self.settings.connector.abort_if_moved(connection)
-            await self.settings.connector.resolver.answers_in_time(connection.host)
-        return connection.is_closed
+        deadline_ms = self.now_ms() + timeout_ms
+        while True:
+            connection = await self.connection(node_id, max(deadline_ms - self.now_ms(), 1))
+            if connection.waiting_count or self.loop.time() < connection.heard_s + UNCHECKED_S:
+                return connection
+            with suppress(NetworkException), self.watch(connection):
+                await connection.negotiate_versions(max(deadline_ms - self.now_ms(), 1))
+                return connection
 
     async def request(
         self, request: object, response_class: type[T], timeout_ms: int, node_id: int = ANY_NODE
@@ -458,13 +465,10 @@ class Network:
         if self.metadata.is_replaced(connection.address, partitions):
             connection.abort("the broker does not respond, and the cluster has replaced it")
         for each in self._connections():
-            if each.address == connection.address and self._may_have_moved(each):
+            # A connection that responds is kept, because some names change their address regularly.
+            if each.address == connection.address and self.loop.time() >= each.heard_s + IDLE_S:
                 self.settings.connector.abort_if_moved(each)
         self._broker_is_late(connection.address)
-
-    def _may_have_moved(self, connection: Connection) -> bool:
-        """A connection that responds is kept, because some names change their address regularly."""
-        return self.loop.time() >= connection.heard_s + IDLE_S and is_name(connection.host)
 
     def _drop_if_forgotten(self, connection: Connection, heard_s: float) -> None:
         """If an idle connection has not responded, close it and the other idle ones."""

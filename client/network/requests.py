@@ -127,9 +127,7 @@ async def change(
     """Send a change to the controller, or its successor if it has moved; or to another node."""
     deadline_ms = network.now_ms() + timeout_ms
     while True:
-        connection = await network.connection(node_id, max(deadline_ms - network.now_ms(), 1))
-        if await network.has_moved(connection):
-            continue
+        connection = await network.live_connection(node_id, max(deadline_ms - network.now_ms(), 1))
         outcomes = await send_change(connection, max(deadline_ms - network.now_ms(), 1))
         has_moved = any(ADMIN_CHANGE[outcome.error_code].asks_again for outcome in outcomes)
         if not has_moved or network.now_ms() >= deadline_ms:

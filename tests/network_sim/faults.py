@@ -7,7 +7,7 @@ from ..sim.names import ONE_DEAD_S
 from .world import NEAR_S, NetworkWorld
 
 CLAIMS_S = 3
-"""A new leader reserves the jobs that may be running for their workers, for so long."""
+"""After a lost connection or a change of leader, jobs are reserved for their workers so long."""
 
 
 def limits(pause_s: float) -> dict[str, float]:
@@ -120,7 +120,7 @@ async def _reconnect(world: NetworkWorld, victim: Machine, fault: str) -> None:
         await asyncio.sleep(2)
         for pair in world.client_links():
             world.network.reset(*pair)
-        await asyncio.sleep(2)
+        await asyncio.sleep(CLAIMS_S + 1)
         await world.shut_down(victim)
         await asyncio.sleep(3)
 

@@ -6,7 +6,6 @@ import pytest
 
 from minikafka import AdminClient, Consumer, KafkaTimeout, NewTopic, Producer
 from minikafka.broker.raft.link import ControllerUnavailable
-from minikafka.client.network.network import IDLE_S
 from minikafka.protocol.control import WhoVotes
 from minikafka.tasks import Queue
 from minikafka.tasks.sending import Sender
@@ -89,17 +88,22 @@ async def test_a_dead_bootstrap_host_hardly_delays_a_start(world):
             assert len((await admin.describe_cluster()).brokers) == 2
 
 
-@played
-async def test_a_change_reaches_a_controller_that_has_moved(world):
-    first = world.controller
-    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
-        await admin.create_topics([NewTopic("before", 1, 3)])
-        await asyncio.sleep(IDLE_S)
-        first.lose_power()
-        world.move(first)
-        await world.heal()
-        async with asyncio.timeout(1):
-            await admin.create_topics([NewTopic("after", 1, 3)])
+@pytest.mark.parametrize("fate", ["moves", "reboots", "stays away"])
+def test_a_change_of_an_idle_client_succeeds_after_the_controller_lost_its_power(fate):
+    async def story(world):
+        first = world.controller
+        async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+            await admin.create_topics([NewTopic("before", 1, 2)])
+            first.lose_power()
+            await asyncio.sleep(10)
+            if fate == "moves":
+                world.move(first)
+            if fate != "stays away":
+                await world.heal()
+            async with asyncio.timeout(3):
+                await admin.create_topics([NewTopic("after", 1, 2)])
+
+    assert NetworkWorld().play(story) == []
 
 
 @played

@@ -90,15 +90,14 @@ class SlowNetwork:
     def watch(self, *_):
         return contextlib.nullcontext()
 
-    async def has_moved(self, _) -> bool:
-        return False
-
     def now_ms(self) -> int:
         return self.time_ms
 
     async def connection(self, node_id: int, timeout_ms: int) -> "SlowNetwork":
         self.time_ms += 100
         return self
+
+    live_connection = connection
 
     def version_of(self, request: object, last: int | None = None) -> int:
         return self.version
