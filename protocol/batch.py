@@ -34,7 +34,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final, NamedTuple, cast
 
 from .compression import MAX_DECOMPRESSED_BYTES, CompressionType
-from .crc32c import crc32c
+from .crc32c import crc32c, native_crc32c
 from .errors import ErrorCode
 from .primitives import Buffer, ProtocolError
 
@@ -189,7 +189,7 @@ def validate_batch(view: memoryview) -> BatchHeader:
     header = _new_header(_HEADER.unpack_from(view))
     if header.magic != MAGIC or header.batch_length + LENGTH_END != len(view):
         raise _not_one_batch(view)
-    if crc32c(view[CRC_END:]) != header.crc:
+    if native_crc32c(view[CRC_END:], 0) != header.crc:
         raise InvalidBatch(ErrorCode.CORRUPT_MESSAGE, "the record batch's CRC does not match")
     if header.record_count <= 0 or header.last_offset_delta != header.record_count - 1:
         message = (
@@ -197,8 +197,8 @@ def validate_batch(view: memoryview) -> BatchHeader:
             f"{header.record_count} records of the batch"
         )
         raise InvalidBatch(ErrorCode.INVALID_RECORD, message)
-    body_bytes = len(view) - HEADER_BYTES
-    max_body_bytes = MAX_DECOMPRESSED_BYTES if header.compression else body_bytes
+    body_bytes, codec = len(view) - HEADER_BYTES, header.attributes & CODEC_MASK
+    max_body_bytes = MAX_DECOMPRESSED_BYTES if codec else body_bytes
     if header.record_count * MIN_RECORD_BYTES > max_body_bytes:
         message = (
             f"a record batch of {body_bytes} bytes cannot contain {header.record_count} records"
@@ -206,8 +206,8 @@ def validate_batch(view: memoryview) -> BatchHeader:
         raise InvalidBatch(ErrorCode.INVALID_RECORD, message)
     if header.attributes & CONTROL_BIT:
         raise InvalidBatch(ErrorCode.INVALID_RECORD, "clients cannot write control batches")
-    if header.attributes & CODEC_MASK > CompressionType.zstd:
-        message = f"unknown compression codec {header.compression}"
+    if codec and codec > CompressionType.zstd:
+        message = f"unknown compression codec {codec}"
         raise InvalidBatch(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, message)
     if header.producer_id >= 0 and header.base_sequence < 0:
         message = (

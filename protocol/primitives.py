@@ -195,6 +195,8 @@ def decode_compact_length(view: memoryview, position: int) -> tuple[int, int]:
     encoded = view[position]
     if encoded < 128:
         return encoded - 1, position + 1
+    if (second := view[position + 1]) < 128:  # Most record batches have such a length.
+        return (encoded & 0x7F | second << 7) - 1, position + 2
     encoded, position = decode_varint(view, position)
     return encoded - 1, position
 

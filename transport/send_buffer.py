@@ -217,9 +217,10 @@ class SocketSendBuffer:
 
     def send(self, chunks: Sequence[Chunk]) -> None:
         """Write as much as the socket accepts now, and the rest when it is writable again."""
-        size = sum(map(len, chunks))
+        whole = chunks[0] if len(chunks) == 1 else None
+        size = sum(map(len, chunks)) if whole is None else len(whole)
         if size <= MAX_JOINED_BYTES:
-            joined = _join(chunks)
+            joined = whole if isinstance(whole, bytes) else _join(chunks)
             if len(joined) != size:
                 self._abort()
                 return

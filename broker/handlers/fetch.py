@@ -182,7 +182,7 @@ class Fetch:
         """Return True after the last partition, or False if the others are left to a later turn."""
         reader = self._reader
         for partition in self._unread:
-            is_late = time_slice is not None and reader.has_records_to_send and time_slice.is_over
+            is_late = time_slice is not None and time_slice.is_over and reader.has_records_to_send
             if is_late and self._exchange.continue_later(self._continue):
                 # A copy, because the session changes in the meantime.
                 self._is_reading, self._unread = True, iter([partition, *self._unread])

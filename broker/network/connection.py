@@ -101,12 +101,13 @@ class Connection(asyncio.BufferedProtocol):
         timeouts, context = self._timeouts, self._scheduler.context
         self._scheduler.begin_event()
         self.flow.begin_event()
+        is_first = True
         try:
-            for index, frame in enumerate(frames):
-                if index and self.flow.hold_if_late():
+            for frame in frames:
+                if not is_first and self.flow.hold_if_late():
                     self._receiver.put_back()
                     continue
-                timeouts.frame_started_at = None
+                is_first, timeouts.frame_started_at = False, None
                 shortcut = self._shortcuts and self._shortcuts.find(frame)
                 if shortcut is None:
                     self._handle_request(frame)

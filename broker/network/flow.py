@@ -196,7 +196,8 @@ class Flow:
                 self._ask_for_turn()
         else:
             receiver.is_holding = self.blocking is not None
-            self._resume_reading()
+            if self.is_paused:
+                self._resume_reading()
 
     def _report_memory(self) -> None:
         """Tell the server when the memory used by this connection has changed."""
@@ -226,9 +227,8 @@ class Flow:
             self._transport.pause_reading()
 
     def _resume_reading(self) -> None:
-        if self.is_paused:
-            self.is_paused = False
-            if self._timeouts.frame_started_at is not None:
-                # The broker caused the delay, not the client.
-                self._timeouts.frame_started_at = self._scheduler.loop.time()
-            self._transport.resume_reading()
+        self.is_paused = False
+        if self._timeouts.frame_started_at is not None:
+            # The broker caused the delay, not the client.
+            self._timeouts.frame_started_at = self._scheduler.loop.time()
+        self._transport.resume_reading()
