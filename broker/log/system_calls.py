@@ -21,7 +21,6 @@ class SystemCalls:
     fstat = staticmethod(os.fstat)
     pread = staticmethod(system.pread)
     preadv = staticmethod(system.preadv)
-    read_ahead = staticmethod(system.read_ahead)
     writev = staticmethod(system.writev)
     ftruncate = staticmethod(os.ftruncate)
     fdatasync = staticmethod(system.fdatasync)

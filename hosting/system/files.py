@@ -5,7 +5,6 @@ NO_LINK, ONLY_DIRECTORY its flags O_NOFOLLOW and O_DIRECTORY, where they exist
 fdatasync, fsync        make a file durable, also if the drive has a cache
 send_to_drive           a cheap flush, after which one `fsync` of any file on the same device makes
                         the file durable; None on systems other than macOS
-read_ahead              starts to read a range into the page cache; does nothing except on Linux
 replace                 may raise PermissionError for a directory, and if the target is open
 KEEPS_DELETED_NAMES     whether a deleted file may keep its name until it is closed
 BOOT_ID_PATH            the file with the id of this boot, which only Linux has; None on Windows
@@ -37,7 +36,6 @@ if sys.platform == "win32":
         open_to_read,
         pread,
         preadv,
-        read_ahead,
         replace,
         rmdir,
         send_to_drive,
@@ -69,7 +67,6 @@ else:
         open_to_read,
         pread,
         preadv,
-        read_ahead,
         replace,
         rmdir,
         send_to_drive,
@@ -101,7 +98,6 @@ __all__ = [
     "open_to_read",
     "pread",
     "preadv",
-    "read_ahead",
     "replace",
     "rmdir",
     "send_to_drive",

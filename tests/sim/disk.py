@@ -241,9 +241,6 @@ class SimulatedDisk:
             return bytes(content)
         return bytes(content[position : position + count])
 
-    def read_ahead(self, descriptor: int, count: int, at: int) -> None:
-        """Do nothing: reads take no time."""
-
     def preadv(self, descriptor: int, buffers: Sequence[bytearray | memoryview], at: int) -> int:
         """Read into a single buffer."""
         (buffer,) = buffers

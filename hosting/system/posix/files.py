@@ -8,7 +8,6 @@ import errno
 import fcntl
 import os
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any, TypeAlias
 
 Flush: TypeAlias = Callable[[int], None]
@@ -25,13 +24,6 @@ open_file = os.open
 pread, preadv, writev = os.pread, os.preadv, os.writev
 stat, isdir, lexists, listdir = os.stat, os.path.isdir, os.path.lexists, os.listdir
 mkdir, rmdir, replace, unlink = os.mkdir, os.rmdir, os.replace, os.unlink
-
-
-def read_ahead(descriptor: int, count: int, position: int) -> None:
-    """Let the kernel read a range in the background. Errors are left to the actual read."""
-    if sys.platform == "linux":
-        with suppress(OSError):
-            os.posix_fadvise(descriptor, position, count, os.POSIX_FADV_WILLNEED)
 
 
 def sync_calls(system: Any = os, controls: Any = fcntl) -> tuple[Flush, Flush, Flush | None]:

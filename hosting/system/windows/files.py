@@ -85,10 +85,6 @@ def pread(descriptor: int, count: int, position: int) -> bytes:
     return os.read(descriptor, count)
 
 
-def read_ahead(descriptor: int, count: int, position: int) -> None:
-    """Do nothing: Windows takes no such advice for an open file."""
-
-
 def preadv(descriptor: int, buffers: Sequence[bytearray | memoryview], position: int) -> int:
     """Read at a position into a single buffer."""
     (buffer,) = buffers
