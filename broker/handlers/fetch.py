@@ -172,10 +172,10 @@ class Fetch:
         if self._read_partitions(time_slice):
             if not self.must_wait:
                 return self.respond()
-            self._park(min(self._request.max_wait_ms, MAX_WAIT_MS))
+            self.park(min(self._request.max_wait_ms, MAX_WAIT_MS))
         else:
             # In the purgatory, the session's next request or a shutdown can still finish it.
-            self._park(MAX_WAIT_MS)
+            self.park(MAX_WAIT_MS)
         return None
 
     def _read_partitions(self, time_slice: TimeSlice | None) -> bool:
@@ -205,7 +205,7 @@ class Fetch:
         can_wait = self._request.max_wait_ms > 0 and len(self._session) > 0
         return can_wait and not self._reader.has_enough
 
-    def _park(self, timeout_ms: int) -> None:
+    def park(self, timeout_ms: int) -> None:
         """Hold the request until a partition of its session changes or its wait time is over."""
         replicas, session = self._context.replicas, self._session
         session.is_waiting = True

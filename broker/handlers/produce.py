@@ -41,6 +41,7 @@ from ..replica.partition import AppendResult, Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..runtime.time_slice import TimeSlice
+from .shared.produce_batches import copy_batches
 from .shared.topics import LeaderHints, find_replica, find_topic
 
 ALL_REPLICAS = -1
@@ -103,13 +104,6 @@ def _take_turn(
                 copy_batches(request)
             return
     exchange.unblock()
-
-
-def copy_batches(request: ProduceRequest) -> None:
-    """Let a request outlast its event, after which the connection uses its buffer again."""
-    for topic in request.topic_data:
-        for data in topic.partition_data:
-            data.records = data.records and memoryview(bytearray(data.records))
 
 
 def _append_batches(
