@@ -1,7 +1,7 @@
 """Functions that several request handlers use.
 
 topics            finds topics, partition leaders and the addresses of brokers
-cut_off           the leader that a broker without a controller names to clients
+cut_off           the leader that a broker without a controller names to librdkafka
 commits           reads the offsets to commit
 consumer_groups   the feature that consumer groups need
 prompt_members    tells a classic group when such a member disconnects

@@ -1,4 +1,4 @@
-"""A broker that is cut off from the controller names its successor to clients."""
+"""A broker that is cut off from the controller names its successor to librdkafka."""
 
 import pytest
 
@@ -30,9 +30,10 @@ def cut_off(node: ServedNode, *, has_lease: bool = False, has_controller: bool =
     ("software", "state", "leader"),
     [
         ("librdkafka", {}, 3),
+        ("confluent-kafka-python", {}, 3),
         ("librdkafka", {"has_lease": True}, 1),  # An ordinary election.
         ("librdkafka", {"has_controller": True}, 1),
-        ("apache-kafka-java", {}, 3),
+        ("apache-kafka-java", {}, 1),
         ("minikafka", {}, 1),
     ],
 )
