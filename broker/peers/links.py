@@ -6,14 +6,13 @@ notice it either, until one of them needs the other. So the check opens new conn
 
 import asyncio
 from collections.abc import Awaitable
+from contextlib import closing
 from typing import Final
 
-from ...protocol.control import BrokenLink, LinkReport
+from ...protocol.control import ANSWERS, BrokenLink, CheckSecurity, LinkReport
 from ...protocol.errors import KafkaError
 from ...transport.addresses import Address, format_address
-from ...transport.connection import Connection
 from ...transport.connector import Connector
-from ...transport.control_connection import ControlConnection
 from ..config.addresses import peer_listener
 from ..config.broker import BrokerConfig
 from ..metadata.image import Image
@@ -29,20 +28,28 @@ async def check_links(
     attempts: list[Awaitable[BrokenLink | None]] = []
     for node_id in sorted(filter(image.is_alive, image.brokers.keys() - {config.node_id})):
         if address := peer_address(node_id, image.brokers, config.routes, peer_listener(config)):
-            connecting = connector.connect(*address, timeout_ms=TIMEOUT_MS)
-            attempts.append(_attempt(node_id, address, connecting))
+            attempts.append(_attempt(node_id, address, _reach_broker(connector, address)))
         # Two followers need each other's control port only when the controller has failed.
         if address := config.voter_addresses.get(node_id):
-            connecting = control_connector.connect_control(*address, TIMEOUT_MS)
-            attempts.append(_attempt(node_id, address, connecting))
+            attempts.append(_attempt(node_id, address, _reach_voter(control_connector, address)))
     return LinkReport(tuple(filter(None, await asyncio.gather(*attempts))))
 
 
-async def _attempt(
-    node_id: int, address: Address, connecting: Awaitable[Connection | ControlConnection]
-) -> BrokenLink | None:
+async def _attempt(node_id: int, address: Address, reaching: Awaitable[None]) -> BrokenLink | None:
     try:
-        (await connecting).close()
+        async with asyncio.timeout(TIMEOUT_MS / 1000):
+            await reaching
     except (KafkaError, OSError):
         return BrokenLink(node_id, format_address(*address))
     return None
+
+
+async def _reach_broker(connector: Connector, address: Address) -> None:
+    (await connector.connect(*address, timeout_ms=TIMEOUT_MS)).close()
+
+
+async def _reach_voter(connector: Connector, address: Address) -> None:
+    with closing(await connector.connect_control(*address, TIMEOUT_MS)) as connection:
+        # Wait for a response: a hang-up before the voter has finished its side of the TLS handshake
+        # would make it warn. It refuses a request without a cluster id, and logs nothing.
+        await connection.exchange(CheckSecurity(), "", ANSWERS)

@@ -36,6 +36,17 @@ def test_a_cut_link_is_reported_with_both_ports_and_delays_no_other_client():
     ThreeNodes().run(test)
 
 
+def test_a_port_that_accepts_the_connection_must_also_respond():
+    async def test(nodes: ThreeNodes) -> None:
+        one, other = followers(nodes)
+        async with Cluster(bootstrap_servers=nodes.bootstrap, random=Random(1)) as cluster:
+            nodes.machine(other).pause()
+            report = await cluster.link_report(one)
+        assert [each.node_id for each in report.broken] == [other, other]
+
+    ThreeNodes().run(test)
+
+
 def test_a_node_tries_neither_itself_nor_a_fenced_node():
     async def test(nodes: ThreeNodes) -> None:
         one, other = followers(nodes)
