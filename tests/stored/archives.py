@@ -1,13 +1,16 @@
 """The stored data directories of earlier releases."""
 
 import subprocess
+import tarfile
 from pathlib import Path
 
-from ..support.agreement import Cluster
+from minikafka.broker.log.reserve import RESERVED_SPACE
 
-RELEASES = Path(__file__).parent
+from ..support.agreement import Cluster
+from ..support.releases import STORED
+
 CENTURY_MS = 100 * 365 * 86_400_000
-NO_EXPIRY = {
+_NO_EXPIRY = {
     "log.retention.ms": -1,
     "log.retention.check.interval.ms": CENTURY_MS,
     "log.cleaner.enable": "false",
@@ -17,13 +20,32 @@ NO_EXPIRY = {
     # Expired producers are removed with a checkpoint.
     "log.flush.offset.checkpoint.interval.ms": 3_600_000,
 }
-"""The archives grow old, and what is in them must not expire."""
+NO_EXPIRY = [f"-c{key}={value}" for key, value in _NO_EXPIRY.items()]
+"""Options for nodes: the archives grow old, and what is in them must not expire."""
 NODES = {"tasks-lone": 1, "tasks-cluster": 3}
+
+
+def pack(directory: Path, archive: Path) -> None:
+    """Write the data directories in `directory` to an archive; their nodes must have ended."""
+    with tarfile.open(archive, "w:gz") as tar:
+        for reserve in sorted(directory.glob(f"*/{RESERVED_SPACE}")):
+            reserve.write_bytes(bytes(reserve.stat().st_size))  # Random bytes do not compress.
+            tar.add(reserve.parent, reserve.parent.name, filter=_without_owner)
+
+
+def _without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
+    member.uid = member.gid = 0
+    member.uname = member.gname = ""
+    return member
+
+
+def extract(release: str, archive: str, directory: Path) -> None:
+    """Unpack an archive of a release."""
+    path = STORED / release / f"{archive}.tar.gz"
+    subprocess.run(["tar", "-xf", path, "-C", directory], check=True)
 
 
 def cluster_of(release: str, archive: str, directory: Path) -> Cluster:
     """Unpack an archive, and return the cluster that serves it."""
-    path = RELEASES / release / f"{archive}.tar.gz"
-    subprocess.run(["tar", "-xf", path, "-C", directory], check=True)
-    options = [part for key, value in NO_EXPIRY.items() for part in ("-c", f"{key}={value}")]
-    return Cluster(*options, nodes=NODES[archive], data_dir=directory)
+    extract(release, archive, directory)
+    return Cluster(*NO_EXPIRY, nodes=NODES[archive], data_dir=directory)

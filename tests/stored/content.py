@@ -70,7 +70,7 @@ def _list_offsets(bootstrap: str, partitions: list[Any], spec: Any) -> dict[int,
     """The offsets by partition. A client of librdkafka does not notice that a leader is new."""
     deadline = time.monotonic() + DEADLINE_S
     while True:
-        client = admin.AdminClient({"bootstrap.servers": bootstrap})
+        client = admin.AdminClient({"bootstrap.servers": bootstrap, "log_level": 4})
         found = client.list_offsets(dict.fromkeys(partitions, spec))
         try:
             return {each.partition: future.result().offset for each, future in found.items()}

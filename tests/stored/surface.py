@@ -1,6 +1,6 @@
 """The public surface of this version, and what an older program would miss in it.
 
-    python -m tests.stored.surface > tests/stored/COMMIT/surface.json      records a release
+`make record-release` runs this file by its path, and saves the output as surface.json.
 
 The surface is what `import minikafka` and its public modules offer, with the parameters of classes,
 functions and methods; the single names that the docs import from other modules; the commands and

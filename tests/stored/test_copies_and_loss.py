@@ -22,7 +22,7 @@ from .archives import cluster_of
 
 pytestmark = pytest.mark.slow
 
-RELEASE = "dd8ff93f"
+RELEASE = "0.7.0"
 HANDLER = """
 def handle(record):
     open(record.value.decode() + ".seen", "w").close()

@@ -16,7 +16,7 @@ from ..support.leaders import make_leader
 from ..support.releases import unpack
 from ..support.waiting import DEADLINE_MS, block_until
 
-RELEASE = "70a12dc"
+RELEASE = "0.4.0"
 TOPIC = "ledger"
 SEGMENT = f"{TOPIC}-0/{0:020d}.log"
 

@@ -4,7 +4,6 @@ import base64
 import json
 import socket
 import struct
-import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -19,20 +18,18 @@ from minikafka.testing import Broker
 
 from ..support import effort
 from ..support.agreement import Cluster
-from ..support.releases import LATEST
+from ..support.releases import LATEST, RELEASES, STORED
 from ..support.waiting import DEADLINE_S, block_until
-from .archives import NO_EXPIRY, RELEASES
+from .archives import NO_EXPIRY, extract
 from .content import confluent, read_content, read_records
 
-MANIFESTS = {
-    path.parent.name: json.loads(path.read_text()) for path in RELEASES.glob("*/manifest.json")
-}
+MANIFESTS = {each: json.loads((STORED / each / "manifest.json").read_text()) for each in RELEASES}
 ARCHIVES = effort.variants(
     (f"{release}/{name}" for release, each in MANIFESTS.items() for name in each["archives"]),
-    "1618d42/lone-killed",
-    "3f07961/lone-clean",
-    "6793a972/cluster-clean",
-    "5c02705c/cluster-clean",
+    "0.1.0/lone-killed",
+    "0.3.0/lone-clean",
+    "0.5.0/cluster-clean",
+    "0.6.0/cluster-clean",
     f"{LATEST}/lone-killed",
 )
 
@@ -42,8 +39,7 @@ def test_stored_data_opens_whole_and_can_be_written_to(path, tmp_path):
     release, name = path.split("/")
     archive = MANIFESTS[release]["archives"][name]
     before, count = archive["content"], archive["nodes"]
-    archive_path = RELEASES / release / f"{name}.tar.gz"
-    subprocess.run(["tar", "-xf", archive_path, "-C", tmp_path], check=True)
+    extract(release, name, tmp_path)
     with running(tmp_path, count) as bootstrap:
         assert read_content(bootstrap, list(before["groups"])) == before
         for sent in archive["resend"]:
@@ -59,8 +55,7 @@ def test_stored_data_opens_whole_and_can_be_written_to(path, tmp_path):
 @contextmanager
 def running(directory: Path, count: int) -> Iterator[str]:
     """Serve the data directories node-1, node-2, ..., and check that none is called damaged."""
-    options = [part for key, value in NO_EXPIRY.items() for part in ("-c", f"{key}={value}")]
-    with Cluster(*options, nodes=count, data_dir=directory, has_metrics=True) as cluster:
+    with Cluster(*NO_EXPIRY, nodes=count, data_dir=directory, has_metrics=True) as cluster:
         yield cluster.bootstrap_servers
         for node in cluster.brokers.values():
             block_until(partial(storage_metric, node, "verificationpasses_total"))

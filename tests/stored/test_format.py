@@ -18,7 +18,7 @@ from ..support.releases import unpack
 from ..support.waiting import block_until
 from ..ui.pages import open_page
 
-LAST_RELEASE_OF_FORMAT_1 = "e687fdc"
+LAST_RELEASE_OF_FORMAT_1 = "0.2.0"
 
 
 def missing_votes(cluster):

@@ -13,7 +13,7 @@ import pytest
 from minikafka.tasks import Job, Queue
 from minikafka.testing import Broker, Queues
 
-from ..support.releases import LATEST, WITHOUT_PAUSES, WITHOUT_QUEUE_COPIES, WITHOUT_REPAIR, unpack
+from ..support.releases import LATEST, releases_since, unpack
 from ..support.waiting import DEADLINE_S, block_until
 
 PROGRAM = (sys.executable, Path(__file__).with_name("queue_program.py"))
@@ -91,7 +91,7 @@ class Deployment:
 @pytest.mark.parametrize(
     ("share", "broker_version"), [(True, "old"), (True, "new"), (False, "new")]
 )
-@pytest.mark.parametrize("release", [WITHOUT_REPAIR, WITHOUT_PAUSES, WITHOUT_QUEUE_COPIES, LATEST])
+@pytest.mark.parametrize("release", releases_since("0.4.0"))
 def test_an_upgrade_and_its_rollback_lose_no_job(release, share, broker_version, tmp_path):
     versions = {"old": {"PYTHONPATH": str(unpack(release, tmp_path / "release"))}, "new": {}}
     with ExitStack() as stack:

@@ -34,7 +34,7 @@ def test_the_queue_is_paused_and_then_runs_only_the_waiting_job(archive, tmp_pat
     def give_up(job: Job, error: object) -> None:
         calls.append("hook")
 
-    with cluster_of("5c02705c", archive, tmp_path) as cluster, Queues(cluster) as queues:
+    with cluster_of("0.6.0", archive, tmp_path) as cluster, Queues(cluster) as queues:
         command = partial(run_process, "queue", MINIKAFKA_BOOTSTRAP=cluster.bootstrap_servers)
         receipts = command("jobs", "chores", "--state", "done", "-o", "json")
         assert "finished" in receipts.out

@@ -42,7 +42,7 @@ def note(text):
 def stored(request, tmp_path_factory) -> Iterator[tuple[Cluster, Path]]:
     """The running nodes of an archive, and its directory."""
     directory = tmp_path_factory.mktemp("stored")
-    with cluster_of("70a12dc", request.param, directory) as cluster:
+    with cluster_of("0.4.0", request.param, directory) as cluster:
         yield cluster, directory
 
 

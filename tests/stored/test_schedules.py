@@ -36,7 +36,7 @@ def test_each_unfinished_job_runs_and_the_missed_tick_is_sent(archive, tmp_path)
         await scheduler.send_due(now_ms)
         await scheduler.close()
 
-    with cluster_of("6793a972", archive, tmp_path) as cluster, Queues(cluster) as queues:
+    with cluster_of("0.5.0", archive, tmp_path) as cluster, Queues(cluster) as queues:
         queues.run(queue)
         assert sorted(attempts) == [("failed", 2), ("outbox", 1), ("postponed", 1), ("waiting", 1)]
         work.schedule(every=timedelta(seconds=20), args=["tick"])

@@ -165,7 +165,7 @@ async def secure(nodes: list[Node]) -> None:
 
 @pytest.mark.long
 def test_a_cluster_is_upgraded_and_secured_node_by_node_under_load(tmp_path):
-    unpack("e687fdc", tmp_path / "release")
+    unpack("0.2.0", tmp_path / "release")
     files = {
         "secret": "a secret of sixteen bytes and more",
         "node.pem": "".join(identity()),

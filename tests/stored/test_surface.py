@@ -5,15 +5,14 @@ import re
 import subprocess
 import sys
 from copy import deepcopy
-from pathlib import Path
 
 import pytest
 
 from ..support.checkout import ROOT
+from ..support.releases import STORED
 from .surface import MODULES, NAMES, Surface, breaks
 
 IMPORT = re.compile(r"from (minikafka[\w.]*) import (\([^)]*|[\w, ]+)")
-RECORDS = sorted(Path(__file__).parent.glob("*/surface.json"))
 
 
 @pytest.fixture(scope="module")
@@ -23,9 +22,8 @@ def now() -> Surface:
     return json.loads(subprocess.check_output(command, cwd=ROOT))
 
 
-@pytest.mark.parametrize("record", RECORDS, ids=lambda path: path.parent.name)
-def test_nothing_public_is_removed_or_changed(record, now):
-    assert list(breaks(json.loads(record.read_text()), now)) == []
+def test_nothing_public_is_removed_or_changed(now):
+    assert list(breaks(json.loads((STORED / "surface.json").read_text()), now)) == []
 
 
 def test_every_import_that_the_docs_teach_is_public(now):

@@ -23,15 +23,12 @@ from ..support import effort
 from ..support.acl_requests import READ, WITH_ACLS, altering, creating, upsertion
 from ..support.config_requests import resource_of
 from ..support.listeners import NO_LISTEN, advertised
-from ..support.releases import LATEST, WITHOUT_PAUSES, unpack
+from ..support.releases import LATEST, RELEASES, releases_since, unpack
 from ..support.waiting import DEADLINE_S, block_until, carry_out
 from .new_groups import DEADLINE_MS, Migration
 
-RELEASES = sorted(path.parent.name for path in Path(__file__).parent.glob("*/surface.json"))
-WITHOUT_TRANSACTIONS = "1618d42"
-WITHOUT_NEW_GROUPS = "e687fdc"
-WITHOUT_QUEUES = "3f07961"
-VERSION_0_6 = "5c02705c"
+WITHOUT_TRANSACTIONS = "0.1.0"
+WITHOUT_NEW_GROUPS = "0.2.0"
 BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
 
 # Clients leave the sockets of failed connections to the garbage collector.
@@ -69,12 +66,7 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_new_groups(rele
 
 @pytest.mark.parametrize(
     "release",
-    effort.variants(
-        [each for each in RELEASES if each != WITHOUT_TRANSACTIONS],
-        WITHOUT_PAUSES,
-        VERSION_0_6,
-        LATEST,
-    ),
+    effort.variants(releases_since("0.2.0"), "0.5.0", "0.6.0", LATEST),
     indirect=True,
 )
 def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path):
@@ -85,7 +77,7 @@ def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path
         assert not [*tmp_path.rglob("*-damaged")]
 
 
-@pytest.mark.long_except("e687fdc")
+@pytest.mark.long_except("0.2.0")
 @pytest.mark.parametrize("release", BEFORE_FORMAT_2, indirect=True)
 async def test_a_broker_with_listeners_works_with_nodes_of_a_release(release, tmp_path):
     new = Cluster(tmp_path)
@@ -107,9 +99,9 @@ async def test_a_broker_with_listeners_works_with_nodes_of_a_release(release, tm
         await new.stop()
 
 
-@pytest.mark.long_except("1618d42-A")
+@pytest.mark.long_except("0.1.0-A")
 @pytest.mark.parametrize(
-    ("release", "known"), [("1618d42", "A"), ("e687fdc", "B")], indirect=["release"]
+    ("release", "known"), [("0.1.0", "A"), ("0.2.0", "B")], indirect=["release"]
 )
 async def test_a_controller_of_a_release_registers_a_broker_with_listeners(
     release, known, tmp_path
@@ -127,7 +119,7 @@ async def test_a_controller_of_a_release_registers_a_broker_with_listeners(
         await new.stop()
 
 
-@pytest.mark.long_except(WITHOUT_TRANSACTIONS, VERSION_0_6, LATEST)
+@pytest.mark.long_except(WITHOUT_TRANSACTIONS, "0.6.0", LATEST)
 def test_a_node_can_return_to_a_release_with_its_directory(release, tmp_path):
     with (
         Broker(data_dir=tmp_path / "data") as new,
@@ -140,7 +132,7 @@ def test_a_node_can_return_to_a_release_with_its_directory(release, tmp_path):
             assert consumer.getone().value == b"value"
 
 
-@pytest.mark.long_except("e687fdc")
+@pytest.mark.long_except("0.2.0")
 @pytest.mark.parametrize("release", BEFORE_FORMAT_2, indirect=True)
 async def test_the_offsets_of_new_groups_survive_a_return_to_a_release(release, tmp_path):
     """The offsets are years old, as those of a quiet partition can be."""
@@ -190,7 +182,7 @@ def configure_group(admin):
     admin.alter_configs({ConfigResource.group("g"): {"share.auto.offset.reset": "earliest"}})
 
 
-@pytest.mark.long_except("add_user-1618d42", "configure_group-e687fdc")
+@pytest.mark.long_except("add_user-0.1.0", "configure_group-0.2.0")
 @pytest.mark.parametrize("release", BEFORE_FORMAT_2, indirect=True)
 @pytest.mark.parametrize("change", [add_user, configure_group])
 def test_a_release_refuses_a_node_in_a_later_format_and_changes_nothing(release, change, tmp_path):
@@ -205,7 +197,7 @@ def test_a_release_refuses_a_node_in_a_later_format_and_changes_nothing(release,
         assert listing(Path(node.data_dir)) == before
 
 
-@pytest.mark.long_except("e687fdc")
+@pytest.mark.long_except("0.2.0")
 @pytest.mark.parametrize("release", BEFORE_FORMAT_2, indirect=True)
 async def test_later_formats_are_refused_while_the_controller_runs_a_release(release, tmp_path):
     secret = tmp_path / "secret"

@@ -271,7 +271,7 @@ def test_the_directory_of_a_cluster_of_version_0_1_0_is_still_used(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ):
     monkeypatch.chdir(tmp_path)
-    archive = Path(__file__).parents[2] / "stored/1618d42/cluster-clean.tar.gz"
+    archive = Path(__file__).parents[2] / "stored/0.1.0/cluster-clean.tar.gz"
     Path("minikafka-data").mkdir()
     subprocess.run(["tar", "-xf", archive, "-C", "minikafka-data"], check=True)
     assert default_directory(3) == Path("minikafka-data")

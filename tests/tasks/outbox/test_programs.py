@@ -99,7 +99,7 @@ def test_the_forked_child_of_a_task_enqueues_beside_the_relay(app, programs):
 def test_workers_of_0_5_0_beside_new_ones_lose_no_job_or_event(
     app, programs, shared_broker, tmp_path
 ):
-    old, new = programs(PYTHONPATH=str(unpack("6793a972", tmp_path / "release"))), programs()
+    old, new = programs(PYTHONPATH=str(unpack("0.5.0", tmp_path / "release"))), programs()
 
     def order(start: int, end: int) -> None:
         for number in range(start, end):

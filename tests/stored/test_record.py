@@ -1,0 +1,91 @@
+"""Each release has a recording, and the command that writes one refuses what it must."""
+
+import json
+import re
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from minikafka import __version__
+
+from ..support.checkout import ROOT
+from ..support.releases import LATEST, RELEASES, STORED, commit_of, recorded_in
+from .archives import pack
+from .record.nodes import ARCHIVES
+from .record.release import CannotRecord, check_version, record, surface_to_keep
+
+
+def surface_with(*options: str) -> str:
+    return json.dumps({"python": {}, "commands": {}, "options": dict.fromkeys(options, "1")})
+
+
+def store(stored: Path, surface: str, *versions: str) -> None:
+    (stored / "surface.json").write_text(surface)
+    for version in versions:
+        (stored / version).mkdir()
+        (stored / version / "manifest.json").touch()
+
+
+def test_each_earlier_version_in_the_changelog_has_a_recording():
+    changelog = (ROOT / "CHANGELOG.md").read_text()
+    versions = set(re.findall(r"^## (\d+\.\d+\.\d+)\s", changelog, re.MULTILINE))
+    assert versions - {__version__} == set(RELEASES) - {__version__}, "see `make record-release`"
+
+
+@pytest.mark.parametrize("version", ["0.9.0", "0.10.0rc1"])
+def test_a_recorded_version_and_a_pre_release_are_refused(version, tmp_path):
+    store(tmp_path, surface_with(), "0.9.0")
+    check_version("0.10.0", tmp_path)
+    with pytest.raises(CannotRecord, match=version):
+        check_version(version, tmp_path)
+
+
+@pytest.mark.parametrize("tag", ["no-such-tag", "", "--all"])
+def test_an_unknown_tag_is_refused(tag, tmp_path):
+    with pytest.raises(CannotRecord):
+        record(tag, tmp_path)
+
+
+def test_the_surface_of_the_highest_version_is_kept_unless_it_breaks_the_other(tmp_path):
+    less, latest, more = surface_with(), surface_with("old.ms"), surface_with("old.ms", "new.ms")
+    store(tmp_path, latest, "0.9.0", "0.10.0")
+    assert surface_to_keep("0.11.0", more, tmp_path) == more
+    assert surface_to_keep("0.9.1", less, tmp_path) == latest
+    with pytest.raises(CannotRecord, match=r"old\.ms"):
+        surface_to_keep("0.11.0", less, tmp_path)
+    with pytest.raises(CannotRecord, match=r"new\.ms"):
+        surface_to_keep("0.9.1", more, tmp_path)
+
+
+def test_an_archive_has_only_data_directories_without_owners_and_random_bytes(broker, tmp_path):
+    broker.stop()
+    size = (broker.data_dir / "reserved-space").stat().st_size
+    (tmp_path / "__pycache__").mkdir()
+    pack(tmp_path, tmp_path / "archive.tar.gz")
+    with tarfile.open(tmp_path / "archive.tar.gz") as tar:
+        assert {(each.name.split("/")[0], each.uid, each.uname) for each in tar} == {
+            ("node-1", 0, "")
+        }
+        assert tar.extractfile("node-1/reserved-space").read() == bytes(size)
+
+
+@pytest.mark.long
+def test_a_refused_release_leaves_no_files(tmp_path):
+    store(tmp_path, surface_with("removed.ms"), "0.1.0")
+    with pytest.raises(CannotRecord, match=r"removed\.ms"):
+        record(commit_of(LATEST), tmp_path)
+    assert {each.name for each in tmp_path.iterdir()} == {"0.1.0", "surface.json"}
+    assert (tmp_path / "surface.json").read_text() == surface_with("removed.ms")
+
+
+@pytest.mark.long
+@pytest.mark.heavy
+def test_the_latest_release_can_be_recorded_again(tmp_path):
+    store(tmp_path, surface_with(), "0.1.0")
+    assert record(commit_of(LATEST), tmp_path) == recorded_in(tmp_path)[-1] == LATEST
+    assert (tmp_path / LATEST / "commit").read_text().strip() == commit_of(LATEST)
+    archives = {each.name for each in (tmp_path / LATEST).glob("*.tar.gz")}
+    assert archives == {f"{name}.tar.gz" for name in (*ARCHIVES, "queues")}
+    old, new = (json.loads((each / "surface.json").read_text()) for each in (STORED, tmp_path))
+    assert new["options"] == old["options"]
