@@ -1,4 +1,4 @@
-# The long tier of the tests, and the programs of `make ecosystem`.
+# The long tier of the tests, `make ecosystem`, `make hostile`, and a test of the benchmarks.
 name: Long tests
 
 on:
@@ -21,6 +21,8 @@ jobs:
         include:
           - part: rest
             ignored: *folders
+          - part: hostile
+          - part: benchmarks
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
@@ -49,7 +51,8 @@ jobs:
           IGNORED: --ignore=tests/${{ join(matrix.ignored, ' --ignore=tests/') }}
         run: |
           case $PART in
-            ecosystem) make ecosystem ;;
+            ecosystem | hostile) make "$PART" ;;
+            benchmarks) .ci/programs install redis-server && make bench ARGS=--quick ;;
             rest) make test-long ARGS="$IGNORED" ;;
             *) make test-long ARGS="tests/$PART" ;;
           esac

@@ -138,7 +138,8 @@ def test_a_node_outlives_every_attack_and_good_clients_hardly_notice(tmp_path, c
         siege.client.close()
         node.kill()
     for row in rows:
-        assert row.p99_s < P99_LIMIT_S or SECONDS < LONG_RUN_S, row
+        if SECONDS >= LONG_RUN_S:  # A short run has too few samples.
+            assert row.p99_s < P99_LIMIT_S, row
         assert row.peak_bytes < LIMIT_BYTES, row
         assert row.after_bytes < siege.allowed_bytes, row
     assert "Traceback" not in node.log

@@ -1,4 +1,4 @@
-"""The mutations fit the code as it is; whether they are found, `make mutants` tells."""
+"""Each mutation applies to today's code. `make mutants` checks that the tests catch it."""
 
 import ast
 

@@ -11,7 +11,7 @@ from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Broker, Cluster
 from minikafka.testing.external import ExternalKafka
 
-from ..support.waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_S, block_until
 
 pytestmark = pytest.mark.slow
 
@@ -293,9 +293,8 @@ def test_a_killed_broker_keeps_its_time_and_its_snapshots():
         assert third.timestamp - first.timestamp == pytest.approx(50 * HOUR_MS, abs=HOUR_MS / 10)
 
 
-def test_brokers_of_a_cluster_advance_together_and_keep_their_leases(cluster):
+def test_brokers_of_a_cluster_advance_together(cluster):
     cluster.create_topic(TOPIC, partitions=3, replicas=3)
-    before = len(cluster.log)
     cluster.brokers[3].kill()
     cluster.clock.advance(hours=200)
     cluster.brokers[3].start()
@@ -304,7 +303,18 @@ def test_brokers_of_a_cluster_advance_together_and_keep_their_leases(cluster):
     stamps = [each.timestamp for each in cluster.records(TOPIC)]
     assert min(stamps) == pytest.approx(time.time() * 1000 + 200 * HOUR_MS, abs=HOUR_MS / 10)
     assert max(stamps) - min(stamps) < HOUR_MS
-    assert "lost contact" not in cluster.log[before:]
+
+
+def test_brokers_keep_their_leases_when_the_clock_advances():
+    warning = "stops leading"
+    with Cluster("-c", "broker.session.timeout.ms=6000", nodes=2, voters=1) as cluster:
+        cluster.create_topic(TOPIC, partitions=2, replicas=1)
+        cluster.clock.advance(hours=200)
+        for partition in range(2):
+            cluster.produce(TOPIC, b"value", partition=partition)
+        assert warning not in cluster.log
+        cluster.brokers[1].kill()  # This shows that the end of a lease would have been logged.
+        block_until(lambda: warning in cluster.log, lambda: cluster.log)
 
 
 def test_a_broker_that_joins_has_the_time_of_the_others():

@@ -56,12 +56,6 @@ def change(path: Path, position: int, data: bytes) -> None:
     path.write_bytes(content)
 
 
-def positions_of(minikafka: Command, path: Path) -> list[int]:
-    """Return the positions of the batches of a log."""
-    rows = lines_of(minikafka("log", "dump", "-o", "json", str(path)).out)
-    return [row["position"] for row in rows if row["kind"] == "batch"]
-
-
 def test_a_log_has_a_line_for_each_batch_and_a_summary(minikafka: Command, directory: Path) -> None:
     outcome = minikafka("log", "dump", str(directory / LOG_NAME))
     assert outcome.status == 0
