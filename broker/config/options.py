@@ -271,8 +271,9 @@ def _read_ratio(name: str, text: str) -> float:
 def _read_list(name: str, text: str, rule: OptionRule) -> str:
     """Return the valid text of a list option without repetitions; raises ConfigError."""
     parts = [part.strip() for part in text.split(",")] if text.strip() else []
-    for part in parts if rule.choices else ():
-        _check_choices(name, part, rule)
+    if rule.choices:
+        for part in parts:
+            _check_choices(name, part, rule)
     return ",".join(dict.fromkeys(parts))
 
 

@@ -41,12 +41,13 @@ def alter_users(
     stored = {each.removeprefix("User:") for each in super_users} & image.users.keys()
     deleted = {(each.name, MECHANISMS.get(each.mechanism)) for each in request.deletions}
     locks_out = all((name, each) in deleted for name in stored for each in image.users[name])
-    for name in stored if locks_out else ():
-        message = (
-            f"user {shown(name)} keeps its credentials, because no other super user could log in: "
-            "first add another user, and name it in super.users"
-        )
-        results[name] = CommandResult([], ErrorCode.POLICY_VIOLATION, message)
+    if locks_out:
+        for name in stored:
+            message = (
+                f"user {shown(name)} keeps its credentials, because no other super user could "
+                "log in: first add another user, and name it in super.users"
+            )
+            results[name] = CommandResult([], ErrorCode.POLICY_VIOLATION, message)
     records = [record for each in results.values() for record in each.records]
     return CommandResult(records, value=results)
 

@@ -36,9 +36,10 @@ async def handle(
     answer = _page(visible, request, context)
     for topic in answer.topics:
         topic.topic_authorized_operations = access.operations(TOPIC, topic.name or "")
-    for name in sorted(set(names) - set(visible)) if request.topics else ():
-        if error := access.refuse(DESCRIBE, TOPIC, name):
-            answer.topics.append(_refused(name, error))
+    if request.topics:
+        for name in sorted(set(names) - set(visible)):
+            if error := access.refuse(DESCRIBE, TOPIC, name):
+                answer.topics.append(_refused(name, error))
     return answer
 
 

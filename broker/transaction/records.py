@@ -56,20 +56,20 @@ def decode_transaction(key: bytes, data: bytes) -> TransactionMetadata:
     if not 0 <= value.transaction_status < len(_STATES):
         raise ProtocolError(f"unknown transaction state {value.transaction_status}")
     return TransactionMetadata(
-        transactional_id,
-        value.producer_id,
-        value.producer_epoch,
-        value.transaction_timeout,
-        value.last_update_timestamp,
-        _STATES[value.transaction_status],
-        frozenset(
+        transactional_id=transactional_id,
+        producer_id=value.producer_id,
+        epoch=value.producer_epoch,
+        timeout_ms=value.transaction_timeout,
+        updated_ms=value.last_update_timestamp,
+        state=_STATES[value.transaction_status],
+        partitions=frozenset(
             (each.topic, partition)
             for each in value.transaction_partitions or ()
             for partition in each.partition_ids
         ),
-        value.start_timestamp,
-        value.previous_producer_id,
-        value.next_producer_id,
+        started_ms=value.start_timestamp,
+        previous_id=value.previous_producer_id,
+        next_id=value.next_producer_id,
         version=value.client_transaction_version,
         previous_epoch=value.previous_producer_epoch,
     )

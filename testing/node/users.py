@@ -29,7 +29,9 @@ def removing_records(image: Image, config: BrokerConfig) -> Iterator[MetadataRec
     for user, credentials in image.users.items():
         if user != first:
             yield from (UserCredentialDeleted(user=user, mechanism=each) for each in credentials)
-    for mechanism in HASHES if first and image.has_had_users else ():
+    if not (first and image.has_had_users):
+        return
+    for mechanism in HASHES:
         stored = image.users.get(first, {}).get(mechanism)
         salting = (stored.salt, stored.iterations) if stored else (os.urandom(32), MIN_ITERATIONS)
         record = _credential(first, password, mechanism, *salting)
