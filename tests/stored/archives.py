@@ -4,6 +4,7 @@ import subprocess
 import tarfile
 from pathlib import Path
 
+from minikafka.broker.log.checkpoints import META_PROPERTIES
 from minikafka.broker.log.reserve import RESERVED_SPACE
 
 from ..support.agreement import Cluster
@@ -27,10 +28,11 @@ NODES = {"tasks-lone": 1, "tasks-cluster": 3}
 
 def pack(directory: Path, archive: Path) -> None:
     """Write the data directories in `directory` to an archive; their nodes must have ended."""
+    for reserve in directory.glob(f"*/{RESERVED_SPACE}"):
+        reserve.write_bytes(bytes(reserve.stat().st_size))  # Random bytes do not compress.
     with tarfile.open(archive, "w:gz") as tar:
-        for reserve in sorted(directory.glob(f"*/{RESERVED_SPACE}")):
-            reserve.write_bytes(bytes(reserve.stat().st_size))  # Random bytes do not compress.
-            tar.add(reserve.parent, reserve.parent.name, filter=_without_owner)
+        for file in sorted(directory.glob(f"*/{META_PROPERTIES}")):
+            tar.add(file.parent, file.parent.name, filter=_without_owner)
 
 
 def _without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:

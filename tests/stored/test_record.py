@@ -58,16 +58,18 @@ def test_the_surface_of_the_highest_version_is_kept_unless_it_breaks_the_other(t
         surface_to_keep("0.9.1", more, tmp_path)
 
 
-def test_an_archive_has_only_data_directories_without_owners_and_random_bytes(broker, tmp_path):
-    broker.stop()
-    size = (broker.data_dir / "reserved-space").stat().st_size
-    (tmp_path / "__pycache__").mkdir()
+def test_an_archive_has_only_data_directories_without_owners_and_random_bytes(tmp_path):
+    for name in ("a/meta.properties", "a/reserved-space", "b/meta.properties", "cache/file"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_bytes(b"data")
     pack(tmp_path, tmp_path / "archive.tar.gz")
     with tarfile.open(tmp_path / "archive.tar.gz") as tar:
-        assert {(each.name.split("/")[0], each.uid, each.uname) for each in tar} == {
-            ("node-1", 0, "")
+        assert {(each.uid, each.uname) for each in tar} == {(0, "")}
+        assert {each.name: tar.extractfile(each).read() for each in tar if each.isfile()} == {
+            "a/meta.properties": b"data",
+            "a/reserved-space": bytes(4),
+            "b/meta.properties": b"data",
         }
-        assert tar.extractfile("node-1/reserved-space").read() == bytes(size)
 
 
 @pytest.mark.long
