@@ -34,6 +34,7 @@ def run_jobs(site: Site) -> list[tuple[str, int]]:
         calls.append((state, current_attempt()))
 
     with Queues(site.node) as queues:
+        site.node.clock.advance(hours=2)  # Some jobs of a new recording are not due yet.
         queues.run(queue)
     return sorted(calls)
 
