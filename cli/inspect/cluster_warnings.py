@@ -11,6 +11,7 @@ from ...client.administration.single_copies import single_copy_warnings
 from ...client.cluster import Cluster
 from ...client.errors import KafkaError
 from ...transport.addresses import format_address
+from ...transport.connector import Connector
 from ..command import Bootstrap
 
 T = TypeVar("T")
@@ -20,7 +21,7 @@ STORAGE_TIMEOUT_S = 2.0
 """This machine need not reach the control ports, so they get little time."""
 LINKS_TIMEOUT_S = 10.0
 """Longer than a node tries to reach the others (`broker/peers/links.py`)."""
-CONNECT_TIMEOUT_S = 2.0
+CONNECT_TIMEOUT_MS = 2000
 MAX_NAMES = 5
 NO_CONTROLLER = (
     "no controller responds: start the voters that are down. A node with a new data directory "
@@ -58,14 +59,15 @@ async def nodes_down(
 
 async def no_controller(admin: AdminClient) -> str:
     """Return NO_CONTROLLER with the nodes that are unreachable: no controller has fenced them."""
+    # This opens only a TCP connection. With the client's resolver, a dead name server does not make
+    # the nodes seem unreachable.
+    plain = Connector(resolver=admin.connector.resolver)
 
     async def unreachable(broker: BrokerAddress) -> str:
         try:
-            async with asyncio.timeout(CONNECT_TIMEOUT_S):
-                _, writer = await asyncio.open_connection(broker.host, broker.port)
+            (await plain.connect_control(broker.host, broker.port, CONNECT_TIMEOUT_MS)).close()
         except OSError:
             return _name(broker)
-        writer.close()
         return ""
 
     names = ", ".join(
