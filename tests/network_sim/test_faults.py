@@ -13,18 +13,9 @@ from minikafka.tasks.sending import Sender
 from ..sim.names import ONE_DEAD_S
 from ..support.parts import parts_of
 from . import faults
-from .world import NetworkWorld
+from .world import NetworkWorld, played
 
 THIN_BYTES_PER_S = 250_000
-
-
-def played(story):
-    """Make a test of a story."""
-
-    def test():
-        assert NetworkWorld().play(story) == []
-
-    return test
 
 
 @pytest.mark.long_except("*-follower", "move*", "hiccups*")
@@ -140,14 +131,16 @@ async def test_a_node_copies_a_large_change_of_the_metadata_over_a_thin_link(wor
     distant = world.others(world.controller)[0]
     controller = parts_of(distant.node).controller
     world.change(world.node_links(distant), bytes_per_s=THIN_BYTES_PER_S / 20)
-    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
-        await admin.create_topics([NewTopic(f"{each:0200}", 1, 1) for each in range(100)])
+    # One large record, because many small ones would each fit into the timeout of a fetch.
+    configs = {"leader.replication.throttled.replicas": ",".join(f"{e}:1" for e in range(4000))}
 
     def has_copied():
         assert controller.has_leader
-        return len(controller.image.topics) == 100
+        return controller.image.topics
 
-    await world.until(has_copied)
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        creating = admin.create_topics([NewTopic("orders", 1, 1, configs)])
+        await asyncio.gather(creating, world.until(has_copied))
 
 
 @played
@@ -160,3 +153,15 @@ async def test_an_enqueue_that_a_failover_outlasts_names_its_option(world):
         errors = await sender.send_each([task.job(), task.job()])
     found = [(type(each), str(each).count("enqueue_timeout_s=15")) for each in errors]
     assert found == [(KafkaTimeout, 1)] * 2
+
+
+@played
+async def test_an_enqueue_that_has_the_advised_timeout_gets_no_such_advice(world):
+    queue = Queue("mail", bootstrap_servers=world.bootstrap)
+    task, sender = queue.task(name="work")(print), Sender(queue.cluster, queue.topic, 15)
+    await sender.send([task.job()])
+    for machine in world.machines:
+        machine.lose_power()
+    with pytest.raises(KafkaTimeout) as raised:
+        await sender.send([task.job()])
+    assert "enqueue_timeout_s=15" not in str(raised.value)

@@ -146,3 +146,13 @@ class NetworkWorld(SimulatedCluster):
             await work
         except Exception:  # noqa: BLE001 - no error of a client is tolerated
             self.violations.append(f"at {self.loop.now_s:.1f} s: {traceback.format_exc(-2)}")
+
+
+def played(story):
+    """Make a test of a story."""
+
+    def test():
+        violations = NetworkWorld().play(story)
+        assert not violations, "\n".join(violations)
+
+    return test

@@ -3,6 +3,7 @@
 from base64 import b64encode
 from contextlib import closing
 from functools import partial
+from unittest.mock import Mock
 
 import pytest
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
@@ -12,6 +13,7 @@ from minikafka.registry import access, routes, server, settings, topic
 from minikafka.registry.settings import Listener, Settings
 from minikafka.testing import Broker, Registry
 from minikafka.testing.registry import settings_for
+from minikafka.transport.connector import Connector
 from minikafka.transport.side_server import CannotServe
 
 from ..support.registries import Api, call
@@ -125,3 +127,11 @@ def test_a_registry_is_no_more_open_than_its_cluster(
             else:
                 with pytest.raises(CannotServe):
                     listener.url(given)
+
+
+async def test_the_login_of_a_user_has_the_addresses_that_the_registry_remembers():
+    own, connect = Connector(), Mock(side_effect=InterruptedError)
+    header = f"Basic {b64encode(b'reader:secret').decode()}"
+    with pytest.raises(InterruptedError):
+        await access.Access(own, "PLAIN", connect).check(header, is_write=False)
+    assert connect.call_args.args[0].resolver is own.resolver

@@ -5,10 +5,13 @@ import copy
 import socket
 import subprocess
 import sys
+from unittest.mock import Mock
 
 import pytest
 
 from minikafka import AdminClient, CannotConnect
+from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.security.node_connector import node_connectors
 from minikafka.hosting.system.names import addresses_in
 from minikafka.transport import resolver as module
 from minikafka.transport.resolver import FRESH_S, LATE_S, Resolver
@@ -194,3 +197,14 @@ async def test_a_strangers_certificate_at_a_remembered_address_is_retriable(monk
 
 def test_each_client_has_its_own_resolver():
     assert AdminClient().connector.resolver is not AdminClient().connector.resolver
+
+
+@simulated
+async def test_the_secured_connectors_of_a_node_share_their_names(resolver, names, now_s):
+    listeners = Mock(get=lambda _: Mock(keystore=None, mechanisms=()))
+    for_brokers, for_voters = node_connectors(BrokerConfig(), listeners, "", Mock())
+    await for_brokers.resolver.fresh("kafka")
+    await asyncio.sleep(2 * FRESH_S)
+    names.are_dead = True
+    with pytest.raises(ConnectionRefusedError):  # Nothing listens at the remembered address.
+        await for_voters.connect_control("kafka", 9093, 1000)

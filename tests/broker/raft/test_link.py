@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from random import Random
 from typing import Any
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -35,6 +35,7 @@ from minikafka.protocol.control import (
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode
 from minikafka.transport.connector import Connector
 
+from ...sim.loop import run_simulated
 from ...support.waiting import DEADLINE_MS
 from ..in_process import SteppedLoop, run_stepped
 
@@ -232,3 +233,29 @@ def test_raft_messages_keep_their_names_in_frames(message: Any, name: str) -> No
     """Nodes are upgraded one by one, so earlier releases must understand these frames."""
     _, decoded = decode(encode(message, "c")[SIZE.size :], {name: type(message)})
     assert decoded == message
+
+
+def test_the_names_of_all_voters_are_looked_up_before_an_election_needs_them() -> None:
+    async def test() -> list[str]:
+        names, connector = asyncio.get_running_loop().names, Connector()
+        names.addresses["voter-2"] = ["127.0.0.2"]
+        voters = {each: (f"voter-{each}", 9093) for each in (1, 2, 3)}
+        config = QuorumConfig(1, voters=voters, connector=connector)
+        Peers(config, lambda: "c", Random(1)).note_leader(1)
+        await asyncio.sleep(2)
+        names.are_dead = True
+        return await connector.resolver.remembered("voter-2")
+
+    assert run_simulated(test()) == ["127.0.0.2"]
+
+
+def test_no_backoff_follows_an_attempt_that_has_timed_out() -> None:
+    async def test() -> None:
+        connector = Mock(connect_control=Mock(side_effect=lambda *_: asyncio.Event().wait()))
+        link = Link(connector, ("h", 2), lambda: "c", lambda _: None, None, Random(1))
+        for _ in range(10):
+            with pytest.raises(ControllerUnavailable):
+                await link.send_request(CreateOffsetsTopic(), 100)
+        assert connector.connect_control.call_count == 10
+
+    run_simulated(test())
