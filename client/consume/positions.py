@@ -128,7 +128,7 @@ class Positions:
             for name, end in found.items()
         }
         first.note_ends(ends)
-        unread.note_ends(ends)
+        unread.note_ends(ends, network.now_ms())
 
     def take_uncommitted(self) -> list[PartitionState]:
         """Return the partitions whose start is known and should be committed, each only once."""
@@ -348,8 +348,9 @@ class Positions:
         """Start a partition without a committed offset, as noted before it was assigned."""
         seek_time, end = start
         if seek_time is None and self.starts_at_end:
-            end = end or self.unread.end_of(state.name)
-            if self.unread.is_added(state.name, self._network.now_ms()):
+            now_ms = self._network.now_ms()
+            end = end or self.unread.end_of(state.name, now_ms)
+            if self.unread.is_added(state.name, now_ms):
                 seek_time = EARLIEST
         if end is not None and seek_time != EARLIEST:
             if end.topic_id == state.topic_id or ZERO_UUID in (end.topic_id, state.topic_id):

@@ -372,7 +372,9 @@ class GroupSession:
         )
         # Before an added partition is read, the leader has to notice it, and all members to poll.
         assign_ms = network.settings.metadata_max_age_ms + settings.member.max_poll_interval_ms
-        fetcher.positions.unread = UnreadPartitions(None if commits else assign_ms + HANDOVER_MS)
+        fetcher.positions.unread = UnreadPartitions(
+            assign_ms + HANDOVER_MS, commits=settings.commits_starts
+        )
         fetcher.positions.on_found = self._on_positions_found
         self._change: Change | None = None
         """The change of the assignment that has begun, until the partitions are assigned."""

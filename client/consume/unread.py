@@ -6,9 +6,9 @@ at the end of the log then, it would skip records that are newer than the member
     the partition was added after the member subscribed    it starts at its beginning
     it is older, and the member commits automatically      it starts where it ended at that time
 
-With automatic commits, a missing offset shows that nobody has read the partition. Other groups may
-never commit, and would read a week's records again after a rebalance. For them, the first rule
-holds only for as long as the group may need to assign the new partition.
+A missing offset does not prove that nobody has read the partition. Its owner may never commit, and
+the next one would then read a week's records again. So the rules hold only for as long as the group
+may need to assign a partition. With automatic commits, the first rule has no time limit.
 """
 
 import math
@@ -22,12 +22,14 @@ from .first_assignment import LogEnd
 class UnreadPartitions:
     """What one member knows about the partitions of its topics, whoever owns them."""
 
-    def __init__(self, added_for_ms: int | None = 0) -> None:
-        """`added_for_ms` is how long a partition counts as added; None with automatic commits."""
-        self._added_for_ms = added_for_ms
+    def __init__(self, assign_ms: int = 0, *, commits: bool = False) -> None:
+        """`assign_ms` is the rules' time limit; `commits` is whether commits are automatic."""
+        self._assign_ms = assign_ms
+        self._commits = commits
         self._topics: dict[str, TopicInfo] = {}
         self._added_until_ms: dict[TopicPartition, float] = {}
         self._ends: dict[TopicPartition, LogEnd] = {}
+        self._ends_until_ms = 0
 
     def keep_only(self, topics: Collection[str]) -> None:
         """Forget all other topics, to which the member no longer subscribes."""
@@ -45,14 +47,15 @@ class UnreadPartitions:
         added = [TopicPartition(topic.name, index) for index in indexes]
         if added:  # A broker that lags may report fewer partitions than before.
             self._topics[topic.name] = topic
-            until_ms = math.inf if self._added_for_ms is None else now_ms + self._added_for_ms
+            until_ms = math.inf if self._commits else now_ms + self._assign_ms
             self._added_until_ms |= dict.fromkeys(added, until_ms)
         return added
 
-    def note_ends(self, ends: Mapping[TopicPartition, LogEnd]) -> None:
+    def note_ends(self, ends: Mapping[TopicPartition, LogEnd], now_ms: int) -> None:
         """Note the end offsets at the member's start."""
-        if self._added_for_ms is None:
+        if self._commits:
             self._ends.update(ends)
+            self._ends_until_ms = now_ms + self._assign_ms
 
     def is_added(self, name: TopicPartition, now_ms: int) -> bool:
         """Return whether the partition starts at its beginning."""
@@ -61,9 +64,9 @@ class UnreadPartitions:
         is_unknown = known is not None and name.partition >= len(known.partitions)
         return is_unknown or now_ms < self._added_until_ms.get(name, -math.inf)
 
-    def end_of(self, name: TopicPartition) -> LogEnd | None:
+    def end_of(self, name: TopicPartition, now_ms: int) -> LogEnd | None:
         """Return where an older partition starts; None stands for its present end."""
-        return self._ends.get(name)
+        return self._ends.get(name) if now_ms < self._ends_until_ms else None
 
     def forget(self, names: Iterable[TopicPartition]) -> None:
         """Apply neither rule to these partitions from now on."""

@@ -4,6 +4,8 @@ import asyncio
 
 import pytest
 
+from minikafka.client.consume.first_assignment import HANDOVER_MS
+
 from ...sim.quiet import quiet as quiet
 from ...support import effort
 from .simulated_group import KINDS, METADATA_AGE_S, Member, SimulatedGroup
@@ -99,5 +101,22 @@ def test_a_group_that_never_commits_reads_an_added_partition_once(kind):
         await asyncio.sleep(1)
         assert sorted(group.processed) == sorted(group.written)
         assert not await group.admin.list_group_offsets("g")
+
+    SimulatedGroup(kind).run(story)
+
+
+@pytest.mark.long_except("consumer")
+def test_a_late_takeover_does_not_go_back_to_the_start_of_the_member(kind):
+    async def story(group):
+        never_commits = await first_member(group, enable_auto_commit=False)
+        second = await first_member(group, max_poll_interval_ms=10_000)
+        await asyncio.sleep(1)
+        await group.write()
+        await group.check_all_processed()
+        await asyncio.sleep(METADATA_AGE_S + 10 + HANDOVER_MS / 1000)
+        never_commits.kill()
+        await group.until(lambda: len(second.consumer.positions()) == 2)
+        await asyncio.sleep(1)
+        assert sorted(group.processed) == sorted(group.written)
 
     SimulatedGroup(kind).run(story)

@@ -16,23 +16,26 @@ def topic(count: int, topic_id: bytes = b"id") -> TopicInfo:
     return TopicInfo.of("t", topic_id, False, partitions)
 
 
-def grown(added_for_ms: int | None = None) -> UnreadPartitions:
-    unread = UnreadPartitions(added_for_ms)
+def grown(*, commits: bool = True) -> UnreadPartitions:
+    unread = UnreadPartitions(50, commits=commits)
     assert unread.note_topic(topic(1), 0) == []
-    unread.note_ends({T0: END})
+    unread.note_ends({T0: END}, 10)
     assert unread.note_topic(topic(2), 100) == [T1]
     return unread
 
 
 def test_a_partition_is_added_even_before_the_metadata_has_it():
     assert [grown().is_added(each, 10**12) for each in (T0, T1, T2)] == [False, True, True]
-    assert grown().end_of(T0) == END
+
+
+def test_an_end_offset_is_kept_for_a_limited_time():
+    assert [grown().end_of(T0, now_ms) for now_ms in (59, 60)] == [END, None]
 
 
 def test_a_group_that_may_never_commit_does_not_go_back_later():
-    unread = grown(50)
+    unread = grown(commits=False)
     assert [unread.is_added(T1, now_ms) for now_ms in (149, 150)] == [True, False]
-    assert unread.end_of(T0) is None
+    assert unread.end_of(T0, 10) is None
 
 
 def test_old_metadata_and_a_new_topic_add_nothing():
@@ -46,5 +49,5 @@ def test_old_metadata_and_a_new_topic_add_nothing():
 def test_only_subscribed_topics_are_remembered(subscribed):
     unread = grown()
     unread.keep_only({subscribed})
-    kept = {unread.end_of(T0) == END, unread.is_added(T1, 200), unread.is_added(T2, 200)}
+    kept = {unread.end_of(T0, 10) == END, unread.is_added(T1, 200), unread.is_added(T2, 200)}
     assert kept == {subscribed == "t"}
