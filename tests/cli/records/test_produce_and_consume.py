@@ -1,5 +1,6 @@
 """`minikafka produce` and `minikafka consume` against a real broker."""
 
+import asyncio
 import base64
 import errno
 import json
@@ -16,7 +17,9 @@ from pathlib import Path
 import pytest
 
 from minikafka import ConfigChange, ConfigResource, Consumer, sync
+from minikafka.cli.records.produce import _report_failures
 from minikafka.client.errors import KafkaTimeout
+from minikafka.client.produce.in_flight import InFlight
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
@@ -372,6 +375,17 @@ def test_produce_reports_refused_records_while_its_input_is_open_and_after_ctrl_
         assert run.wait(DEADLINE_S) == 130
         counts = re.findall(rb"(\d+) (records failed|line|records ack)", run.stderr.read())
         assert [int(count) for count, _ in counts] == [2, 1, 0]
+
+
+async def test_a_refused_record_gets_one_warning(monkeypatch, capsys) -> None:
+    monkeypatch.setattr("minikafka.cli.records.produce.REPORT_S", 0)
+    in_flight = InFlight()
+    in_flight.fail(ValueError("the reason"))
+    reporting = asyncio.create_task(_report_failures(in_flight))
+    for _ in range(5):
+        await asyncio.sleep(0)  # One check runs in each iteration of the loop.
+    reporting.cancel()
+    assert capsys.readouterr().err.count("the reason") == 1
 
 
 def test_the_advice_for_a_binary_file_writes_one_record(on_broker: Command, tmp_path: Path) -> None:

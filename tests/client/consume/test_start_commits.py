@@ -4,8 +4,9 @@ import asyncio
 
 import pytest
 
-from minikafka import Consumer, ErrorCode, RebalanceListener, TopicPartition, Worker
+from minikafka import Consumer, ErrorCode, NoOffset, RebalanceListener, TopicPartition, Worker
 from minikafka.client.consume import start_commits
+from minikafka.client.consume.commits import Commits
 
 from ...support.waiting import DEADLINE_MS, until
 from ...transport.scripted_broker import SILENCE
@@ -172,6 +173,16 @@ async def test_the_start_in_a_partition_that_is_taken_over(
         assert consumer.positions()[T1] == start
 
 
+async def test_an_added_partition_has_no_start_without_a_reset_policy(cluster, scripted, group):
+    group.committed[T0] = 10
+    async with member_at(scripted, **AUTOMATIC | {"auto_offset_reset": "none"}) as consumer:
+        await read_new_record(group, consumer)
+        cluster.leaders[1] = 1
+        consumer._feed.request_refresh()
+        with pytest.raises(NoOffset):
+            await take(consumer, 1)
+
+
 async def test_a_later_subscription_does_not_trust_old_metadata(cluster, scripted, group):
     async with member_at(scripted, **MANUAL) as consumer:
         await consumer.unsubscribe()
@@ -231,7 +242,13 @@ def test_a_second_member_joins_before_the_first_commit(caplog, kind, program, co
 
 @pytest.mark.slow
 @pytest.mark.parametrize("exactly_once", [False, True])
-def test_a_worker_commits_each_start_before_it_calls_the_handler(exactly_once):
+def test_a_worker_commits_each_start_before_it_calls_the_handler(monkeypatch, exactly_once):
+    outside_transactions = []
+
+    def note(commits, commit, *more, request=Commits._request):
+        outside_transactions.append(commit)
+        return request(commits, commit, *more)
+
     async def story(group):
         async def handle(record):
             assert await consumer.committed(("t", record.partition)) is not None
@@ -247,4 +264,6 @@ def test_a_worker_commits_each_start_before_it_calls_the_handler(exactly_once):
             await group.check_all_processed()
         await running
 
+    monkeypatch.setattr(Commits, "_request", note)
     SimulatedGroup("eager").run(story)
+    assert bool(outside_transactions) != exactly_once
