@@ -35,6 +35,8 @@ Response = TypeVar("Response")
 
 CONNECT_TIMEOUT_MS: Final = 2000
 """Short, so that a port behind a firewall causes an error soon."""
+MAX_IDLE_S: Final = 5.0
+"""A link that was idle for longer is replaced: its node may have moved without closing it."""
 
 
 class ControlPlane:
@@ -85,7 +87,7 @@ class ControlPlane:
 
     def _open_link(self, node_id: int) -> "ControlLink | None":
         link = self._links.get(node_id)
-        if link is not None and link.is_closed:
+        if link is not None and (link.is_closed or link.is_stale):
             link.close()  # The node may have closed only its side.
             return None
         return link
@@ -129,6 +131,8 @@ class ControlLink:
         self._cluster_id = cluster_id
         self._connection = connection
         self._turn = asyncio.Lock()
+        self._now_s = asyncio.get_running_loop().time
+        self._used_s = self._now_s()
 
     @staticmethod
     async def open(
@@ -149,6 +153,11 @@ class ControlLink:
         """Whether the connection is closed, so that no further request can be sent."""
         return self._connection.is_closed
 
+    @property
+    def is_stale(self) -> bool:
+        """Whether the link has been idle for more than MAX_IDLE_S."""
+        return not self._turn.locked() and self._now_s() > self._used_s + MAX_IDLE_S
+
     async def ask(
         self, request: object, response_class: type[Response], timeout_ms: int
     ) -> Response:
@@ -156,6 +165,7 @@ class ControlLink:
         try:
             async with asyncio.timeout(timeout_ms / 1000), self._turn:
                 response = await self._exchange(request)
+                self._used_s = self._now_s()
         except TimeoutError as error:
             name = type(request).__name__
             message = f"{self.address} did not answer {name} within {timeout_ms} ms"

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from minikafka import AdminClient, Consumer, KafkaTimeout, NewTopic, Producer
+from minikafka import AdminClient, Cluster, Consumer, KafkaTimeout, NewTopic, Producer
 from minikafka.broker.raft.link import ControllerUnavailable
 from minikafka.protocol.control import WhoVotes
 from minikafka.tasks import Queue
@@ -95,6 +95,18 @@ def test_a_change_of_an_idle_client_succeeds_after_the_controller_lost_its_power
                 await admin.create_topics([NewTopic("after", 1, 2)])
 
     assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_an_idle_client_reaches_the_control_port_of_a_node_that_has_moved(world):
+    moving = world.others(world.controller)[0]
+    async with Cluster(bootstrap_servers=world.bootstrap) as cluster:
+        before = await cluster.storage_report(moving.config.node_id)
+        moving.lose_power()
+        world.move(moving)
+        await world.heal()
+        async with asyncio.timeout(3):
+            assert await cluster.storage_report(moving.config.node_id) == before
 
 
 @played
