@@ -491,6 +491,12 @@ class Network:
         at_ms = self._late_at_ms.get(f"{host}:{port}", 0)
         return at_ms if self.now_ms() < at_ms + AVOID_MS else 0
 
+    def _is_still_late(self, node_id: int) -> bool:
+        """Return whether a node was late, and has not responded on any connection since."""
+        channels = filter(None, (self._channels.get((node_id, lane)) for lane in Lane))
+        heard_s = max((each.heard_s for each in channels), default=0.0)
+        return heard_s * 1000 < self._was_late_at_ms(node_id)
+
     def _raise_refusal(self, node_id: int, lane: Lane = Lane.DEFAULT) -> None:
         if (error := self.refusal(node_id, lane)) is not None:
             raise error
@@ -505,8 +511,7 @@ class Network:
         reachable = [
             each
             for each in self.metadata.brokers
-            if self._channel(each).error is None
-            and self._channel(each).heard_s * 1000 >= self._was_late_at_ms(each)
+            if self._channel(each).error is None and not self._is_still_late(each)
         ]
         connection = self.ready(self._random.choice(reachable)) if reachable else None
         return None if connection is None or connection.waiting_count else connection

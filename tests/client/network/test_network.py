@@ -120,6 +120,19 @@ async def test_a_broker_that_is_cut_off_is_not_the_only_one_that_is_asked(script
         await network.close()
 
 
+@pytest.mark.parametrize("lane", Lane)
+async def test_a_late_broker_is_asked_again_after_a_response_on_any_connection(scripted, lane):
+    network = network_of(address_of(scripted))
+    await network.start()
+    connection = await network.connection(1, 5000, lane)
+    network.loop.block(IDLE_S)
+    network._late_at_ms[connection.address] = network.now_ms()
+    assert network._is_still_late(1)
+    await connection.negotiate_versions(5000)
+    assert not network._is_still_late(1)
+    await network.close()
+
+
 async def test_a_frozen_broker_is_not_the_only_one_that_is_asked(monkeypatch):
     monkeypatch.setattr("minikafka.client.network.network.REFRESH_MS", 20)
     async with ScriptedBroker() as frozen, ScriptedBroker() as other:
