@@ -37,7 +37,35 @@ def test_the_records_before_the_offset_are_deleted(on_broker, shared_broker, opt
 @pytest.mark.parametrize("name", owned_by(QueueNames("mails").topic))
 def test_each_topic_of_a_queue_is_refused(on_broker, name):
     outcome = on_broker("topic", "delete-records", name, "--before", "end")
-    assert (outcome.status, "queue purge" in outcome.err) == (1, True)
+    reason = "resent" if name.endswith(".resend-log") else "workers"
+    assert (outcome.status, reason in outcome.err) == (1, True)
+
+
+@pytest.mark.parametrize(
+    ("topic", "option"), [("jobs", "--waiting"), ("delayed", "--delayed"), ("letters", "--dead")]
+)
+def test_the_suggested_purge_deletes_the_same_kind_of_jobs(on_broker, topic, option):
+    name = getattr(owned_by(QueueNames("mails").topic), topic)
+    assert f"{option}`" in on_broker("topic", "delete-records", name, "--before", "end").err
+
+
+@pytest.mark.parametrize(
+    ("name", "is_kept"),
+    [
+        ("_schemas", True),
+        ("dlq.orders.resend-log", True),
+        ("orders.dead.resend-log", True),
+        ("dlq.orders", False),
+        ("orders.dead", False),
+    ],
+)
+def test_dead_letters_can_be_deleted_but_no_state(on_broker, shared_broker, name, is_kept):
+    shared_broker.create_topic(name)
+    shared_broker.produce(name, "a")
+    outcome = on_broker("topic", "delete-records", name, "--before", "end")
+    left = len(shared_broker.records(name))
+    on_broker("topic", "delete", name)
+    assert (outcome.status, left) == ((1, 1) if is_kept else (0, 0))
 
 
 def test_an_internal_topic_is_refused(on_broker):
