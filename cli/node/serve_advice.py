@@ -20,7 +20,7 @@ import click
 from ...broker.config import addresses
 from ...broker.config.addresses import CONTROL_PORT_DISTANCE, LAST_PORT
 from ...broker.config.broker import BrokerConfig
-from ...broker.config.options import ConfigError, field_name
+from ...broker.config.options import ConfigError, Secret, field_name, option_rules
 from ...broker.node.data_dir import CannotLock, data_dir_of
 from ...broker.node.ports import CannotListen
 from ...broker.raft.link import WrongPeer
@@ -40,7 +40,9 @@ NEW_CLUSTER: Final = (
 _CORRECTED: Final = ("node_id", "listen", "controller_listen", "voters", "join", "data_dir")
 _CORRECTABLE: Final = (CannotListen, CannotLock, CannotJoinCluster, ForeignDirectory)
 _EVERY_INTERFACE: Final = re.compile(r"://(0\.0\.0\.0|\[::\])?:")
-_SECRET: Final = re.compile(r"(password|jaas\.config|keystore\.key)$")
+_SECRETS: Final = tuple(
+    name for name, rule in option_rules(BrokerConfig).items() if isinstance(rule.default, Secret)
+)
 
 log = logging.getLogger("minikafka.node")
 
@@ -63,7 +65,7 @@ def command_with(**changes: object) -> str:
     inherited = build_config({}, os.environ, context.params["file"], lambda _: None).given
     kept |= {name: "" for name in sorted(inherited) if changes.get(field_name(name)) == ""}
     for name, text in (kept | values).items():  # The remaining changes have no option but -c.
-        words += ["-c", f"{name}={'...' if _SECRET.search(name) else text}"]
+        words += ["-c", f"{name}={'...' if name.endswith(_SECRETS) else text}"]
     return f"`{shell_join(words)}`"
 
 

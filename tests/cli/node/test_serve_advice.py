@@ -109,6 +109,20 @@ def test_a_voter_gets_its_ports_and_keeps_its_options_except_secrets(remedies, p
         assert remedies(voter) == []
 
 
+@pytest.mark.parametrize(
+    "name",
+    [
+        "ssl.keystore.key",
+        "ssl.keystore.certificate.chain",  # One PEM text may have the key and the chain.
+        "ssl.truststore.password",
+        "listener.name.clients.plain.sasl.jaas.config",
+    ],
+)
+def test_no_secret_is_repeated(remedies, name):
+    [command] = remedies(f"-c listeners=PLAINTEXT://:0 -c advertise=localhost:1 -c {name}=hidden")
+    assert f"{name}=..." in command
+
+
 def test_a_wrong_variable_is_overridden(terminal, remedies, port, monkeypatch):
     monkeypatch.setenv("MINIKAFKA_JOIN", "127.0.0.1:1")
     [command] = remedies(f"--voters 1@127.0.0.1:{port + 10_000}")
