@@ -6,7 +6,7 @@ from typing import Final
 
 EQUIVALENTS: Final = {
     "kafka-server-start.sh": "serve",
-    "kafka-topics.sh --create": "topic create TOPIC --partitions 3",
+    "kafka-topics.sh --create": "topic create TOPIC --partitions 1",
     "kafka-topics.sh --list": "topic list",
     "kafka-topics.sh --describe": "topic describe TOPIC",
     "kafka-topics.sh --alter": "topic alter TOPIC --partitions 4",
@@ -68,4 +68,7 @@ def advice_for(name: str, arguments: Sequence[str]) -> str | None:
         return OTHER_ADVICE.get(script, "Run Kafka's own script, with this broker's address")
     fitting = [ours for ours, words in tasks.items() if words and words <= given]
     default = [ours for ours, words in tasks.items() if not words]
-    return "Use " + " or ".join(f"`minikafka {each}`" for each in fitting or default or tasks)
+    advice = "Use " + " or ".join(f"`minikafka {each}`" for each in fitting or default or tasks)
+    if "reset-offsets" in advice and "--execute" not in given:  # Kafka would only show the plan.
+        return f"{advice}. reset-offsets changes the offsets at once, unless you add --dry-run"
+    return advice

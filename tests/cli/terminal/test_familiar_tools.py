@@ -18,7 +18,7 @@ ROWS = [
     )
 ]
 OUTPUTS = {
-    "kafka-topics.sh --list": r"orders +3",
+    "kafka-topics.sh --list": r"orders +1",
     "kafka-console-consumer.sh": r"\A\Z",
     "kafka-console-consumer.sh --from-beginning": r"(?m)^alice:apples$",
     "kafka-console-consumer.sh print.key=true": r"alice apples",
@@ -72,3 +72,12 @@ def test_a_script_of_kafka_names_our_command(minikafka, typed, commands):
     outcome = minikafka(*typed.split())
     assert (outcome.status, outcome.out) == (2, "")
     assert re.findall(r"`minikafka (.*?)`", outcome.err) == commands
+
+
+@pytest.mark.parametrize(
+    ("options", "is_named"),
+    [("--to-earliest", True), ("--to-earliest --execute", False), ("--list", False)],
+)
+def test_the_preview_of_a_reset_names_our_option_for_a_preview(minikafka, options, is_named):
+    outcome = minikafka("kafka-consumer-groups.sh", *options.split())
+    assert ("--dry-run" in outcome.err) == is_named
