@@ -90,6 +90,7 @@ def place_logs(
     rows = {name: Confirmed(*description["offsets"][directory_name(name)]) for name in names}
     for name, offsets in rows.items():
         if offsets.recovery_point:
+            context.store.clear_stray(name)  # Later, that would set the restored log aside.
             source, target = f"{root}/{directory_name(name)}", context.store.directory(name)
             _place_log(extended_path(source), extended_path(target), offsets.recovery_point)
     save_checkpoints(rows)
@@ -98,6 +99,7 @@ def place_logs(
 
 def _place_log(source: str, target: str, end_offset: int) -> None:
     """Replace the empty log that the broker has created."""
+    os.makedirs(target, exist_ok=True)
     for name in os.listdir(target):  # Windows may refuse to remove the directory itself.
         os.unlink(os.path.join(target, name))
     for name in os.listdir(source):

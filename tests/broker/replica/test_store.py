@@ -1,6 +1,7 @@
 """Partitions on disk: the files beside a log, and leftovers of earlier runs."""
 
 import asyncio
+import errno
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,7 +11,14 @@ from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log import checkpoints
 from minikafka.broker.log.checkpoints import decode_snapshot, snapshot_name
 from minikafka.broker.log.deletion import MAX_NAME_BYTES
-from minikafka.broker.log.files import CorruptLog, DiskFull, File, Files, StorageError
+from minikafka.broker.log.files import (
+    CorruptLog,
+    DirectoryInUse,
+    DiskFull,
+    File,
+    Files,
+    StorageError,
+)
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica import appending, following
@@ -294,6 +302,47 @@ def test_a_directory_of_a_deleted_topic_is_renamed(
     # The checkpoints of the old topic must not apply to the new one, not even after a crash.
     send(partition, 0)
     assert store_of(tmp_path).open(recreated, CONFIG).log.log_end_offset == 1
+
+
+def delete_while_held(path: str) -> tuple[WindowsDisk, PartitionStore]:
+    """Delete orders-0, which has a confirmed record, while another program holds a path."""
+    files = SimulatedFiles(disk := WindowsDisk(), is_instant=True)
+    files.make_directory("/data")
+    files.lock("/data/.lock").close()
+    offsets = OffsetCheckpoints(files, "/data")
+    store = PartitionStore(files, "/data", SetClock(), offsets, flush="fsync", is_clean=False)
+    send(partition := lead(store.open(ORDERS, CONFIG)), 0)
+    checkpoint(store, partition)
+    close(store, partition)
+    disk.blocked = {path: errno.EACCES}
+    store.delete([ORDERS.log_name])
+    return disk, store
+
+
+def test_a_directory_that_has_stayed_empty_loses_its_checkpoints() -> None:
+    _, store = delete_while_held("/data/orders-0")
+    asyncio.run(store.make_directories([ORDERS]))
+    assert store.open(ORDERS, CONFIG).log.log_end_offset == 0
+
+
+@pytest.mark.parametrize("then", ["released", "removed by hand", "moved again"])
+def test_a_partition_that_moves_back_does_not_use_its_blocked_directory(then, caplog) -> None:
+    disk, store = delete_while_held("/data/orders-0/partition.metadata")
+    asyncio.run(store.make_directories([ORDERS, replace(ORDERS, index=1)]))
+    assert store.find_topic_id(("orders", 1)) == ORDERS.topic_id
+    for _ in range(2):
+        with pytest.raises(DirectoryInUse):
+            store.open(ORDERS, CONFIG)
+    disk.blocked.clear()
+    if then != "released":
+        store.delete([ORDERS.log_name])
+    if then == "moved again":
+        asyncio.run(store.make_directories([ORDERS]))
+    partition = lead(store.open(ORDERS, CONFIG))
+    assert (partition.log.log_end_offset, "-stray" in caplog.text) == (0, then == "released")
+    send(partition, 0)
+    close(store, partition)
+    assert store.open(ORDERS, CONFIG).log.log_end_offset == 1
 
 
 def test_the_longest_names_can_be_set_aside_and_deleted(tmp_path: Path) -> None:
