@@ -105,3 +105,12 @@ async def test_a_literal_listener_warns_of_another_program_too(tmp_path, only_lo
         async with serving(tmp_path, listeners=f"A://127.0.0.1:{port},{CONTROL}", **only_loopback):
             pass
     assert [e.levelname for e in caplog.records if f"[::1]:{port}" in e.message] == ["WARNING"]
+
+
+async def test_an_own_listener_on_all_of_ipv6_is_not_another_program(tmp_path, caplog):
+    async with serving(tmp_path) as node:
+        server = node.node.parts.server
+        with port_taken_on_ipv6() as port:
+            server._bound["::", port] = "B"  # A real one would open a port to the network.
+            await server._claim_localhost(port, "PLAINTEXT")
+    assert f"localhost:{port}" not in caplog.text

@@ -69,6 +69,12 @@ def test_a_mounted_working_directory_keeps_the_data(root, mounted):
     assert place_data(root, BrokerConfig()) == ("", [])
 
 
+def test_data_behind_a_link_into_a_volume_needs_no_warning(root):
+    put_data(root / VOLUME / "logs")
+    os.symlink(root / VOLUME / "logs", "logs")
+    assert place_data(root, BrokerConfig(data_dir="logs")) == ("logs", [])
+
+
 def test_a_named_directory_is_used_even_on_no_volume(root):
     assert place_data(root, BrokerConfig(data_dir="logs")) == ("logs", [])
 
