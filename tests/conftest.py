@@ -2,6 +2,7 @@
 
 import gc
 import logging
+import math
 import signal
 import sys
 import warnings
@@ -12,6 +13,9 @@ import pytest
 from hypothesis import settings
 
 from minikafka import NewTopic
+from minikafka.broker.network import flow, scheduler
+from minikafka.broker.replica import manager
+from minikafka.broker.runtime.time_slice import TimeSlice
 from minikafka.client.network import retry_log
 from minikafka.hosting.system.sockets import new_loop, new_node_loop, raise_descriptor_limit
 from minikafka.sync import AdminClient, Producer
@@ -110,6 +114,20 @@ def default_log_levels() -> None:
     for name, level in DEFAULT_LEVELS.items():
         if (logger := logging.getLogger(name)).level != level:  # Setting one visits all loggers.
             logger.setLevel(level)
+
+
+@pytest.fixture(autouse=True, scope="module")
+def endless_time_slices() -> Iterator[None]:
+    """Let the nodes in this process handle requests in the same order, however busy the machine is.
+
+    Nodes in processes of their own keep their time slices.
+    """
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(flow, "TIME_SLICE_S", math.inf)
+        patch.setattr(scheduler, "TIME_SLICE_S", math.inf)
+        patch.setattr(manager, "MAX_AT_ONCE_S", math.inf)
+        patch.setattr(TimeSlice.__init__, "__defaults__", (math.inf,))
+        yield
 
 
 @pytest.fixture

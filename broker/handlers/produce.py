@@ -112,12 +112,16 @@ def _append_batches(
     """Check and stage the batches of a request; yields when a time slice is used up."""
     refused, replicas = _refuse_request(request), context.replicas
     time_slice, now_ms = TimeSlice(context.clock), context.clock.now_ms()
+    may_pause: bool | None = None
     for topic in request.topic_data:
         found = find_topic(context.controller.image, topic.name, topic.topic_id)
         results = wait.add_topic(topic.name, topic.topic_id)
         for data in topic.partition_data:
             if time_slice.is_over:
-                yield
+                if may_pause is None:
+                    may_pause = _may_pause(request, context)
+                if may_pause:
+                    yield
                 time_slice, now_ms = TimeSlice(context.clock), context.clock.now_ms()
                 found = find_topic(context.controller.image, topic.name, topic.topic_id)
             partition = find_replica(found, data.index, replicas)
@@ -135,6 +139,24 @@ def _append_batches(
             result = replicas.append(partition, batch, now_ms, request.acks)
             results.append((data.index, partition, result))
     replicas.finish_after_write(wait, request.timeout_ms)
+
+
+def _may_pause(request: ProduceRequest, context: Context) -> bool:
+    """Whether the checks before the first append have covered all batches of the request.
+
+    The ACLs are not checked for an unknown topic id, and a transaction is not verified for a
+    partition that this node does not lead. Either could become writable during a pause.
+    """
+    for topic in request.topic_data:
+        found = find_topic(context.controller.image, topic.name, topic.topic_id)
+        if found is ErrorCode.UNKNOWN_TOPIC_ID:
+            return False
+        if request.transactional_id is not None:
+            for data in topic.partition_data:
+                partition = find_replica(found, data.index, context.replicas)
+                if isinstance(partition, Unserved) or not partition.is_leader:
+                    return False
+    return True
 
 
 def note_rejected(

@@ -179,7 +179,9 @@ class Connection(asyncio.BufferedProtocol):
         self._scheduler.run(handling)
 
     def continue_later(self, exchange: Exchange, proceed: Callable[[], None]) -> bool:
-        """Call `proceed` in a later turn, ahead of later requests; False if memory is short."""
+        """Call `proceed` in a later turn, ahead of later requests; False if that is impossible."""
+        if self._scheduler.is_holding:  # The server may no longer be waiting for its handlers.
+            return False
         if not self._scheduler.has_room(exchange.memory_bytes - self.flow.memory_bytes):
             return False
         self.flow.block(exchange)

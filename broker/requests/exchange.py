@@ -182,7 +182,8 @@ class Exchange:
         """Let other clients run, and then call `proceed`, even if this client has disconnected.
 
         The connection's later requests wait as after `block`. Returns False if there is no memory
-        for the request to wait in; the handler must then continue at once.
+        for the request to wait in, or if the server is stopping. The handler must then continue at
+        once.
         """
         return self._origin.continue_later(self, proceed)
 

@@ -142,7 +142,7 @@ class Gate:
         name = CLUSTER_NAME if resource_type == CLUSTER else self._name_of(element)
         if name is None:
             # A handler that waits could find the topic later. That of a produce request without a
-            # transaction does not wait, and must see each batch to keep a producer's order.
+            # transaction then does not wait, and must see each batch to keep a producer's order.
             return None if is_plain_produce else Refusal(ErrorCode.UNKNOWN_TOPIC_ID, None)
         error = access.refuse(permission.operation, resource_type, name)
         return Refusal(error, _message(permission.operation, resource_type)) if error else None

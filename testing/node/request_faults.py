@@ -249,6 +249,9 @@ class FaultHooks:
         """Let the first fault that fits the request take it."""
         if exchange is self._passing or _is_exempt(exchange, message):
             return False
+        if any(each.session is exchange.session for each in self._dropped):
+            exchange.block()  # The connection is about to close, so this request has no effect.
+            return True
         for fault in self._faults:
             if fault.take(Request(exchange, message, self._server.context, self)):
                 if fault.is_over:

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 import pytest_asyncio
 
+from minikafka.broker.handlers.produce import ProduceWait
 from minikafka.broker.log.log import Log
 from minikafka.broker.network import server
 from minikafka.broker.replica import appending
@@ -18,6 +19,8 @@ from minikafka.protocol.api.fetch import FetchRequest, ReplicaState
 from minikafka.protocol.api.produce import ProduceRequest, ProduceRequestPartition
 from minikafka.protocol.api.share_fetch import ShareFetchRequestClaim
 from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.markers import Marker
+from minikafka.testing.node.request_faults import DisconnectFault, FaultHooks
 
 from ...support.parts import parts_of
 from ...support.waiting import DEADLINE_S, until
@@ -41,6 +44,11 @@ ALL = range(PARTITIONS)
 SLOW_S = TIME_SLICE_S * 1.1
 HALF_S = TIME_SLICE_S * 0.6
 """Two batches of this duration use up a slice."""
+
+
+@pytest.fixture(scope="module")
+def endless_time_slices():
+    """Keep the real time slices, unlike all other files."""
 
 
 class Work:
@@ -136,6 +144,10 @@ def wide(topic="bulk", acks=-1, size_bytes=1, **options):
         for i in ALL
     ]
     return request
+
+
+def transactional():
+    return replace(wide(transactional=True, producer=(7, 0, 0)), transactional_id="shop")
 
 
 async def offsets(client, responses=1):
@@ -304,6 +316,107 @@ async def test_an_exception_in_a_later_turn_closes_the_connection(node, work):
     work.on_batch = lambda: 1 / 0
     assert await client.closed_by_peer() == b""
     assert [*map(type, errors)] == [ZeroDivisionError]
+
+
+async def error_codes(client):
+    topics = (await client.receive(ProduceRequest, VERSION)).responses
+    return [each.error_code for topic in topics for each in topic.partition_responses]
+
+
+async def test_a_server_that_stops_pauses_no_further_request(node, work, monkeypatch):
+    """A coordinator may answer after the server has waited for its handlers."""
+    answers = []
+    monkeypatch.setattr(Participation, "ensure", lambda *arguments: answers.append(arguments[-1]))
+    (client,) = await connect(node, 1)
+    work.append_s = SLOW_S
+    send(client, transactional())
+    await until(lambda: answers)
+    await parts_of(node.node).server.stop_reading()
+    answers[0]({("bulk", index): ErrorCode.NONE for index in ALL})
+    assert work.runs == [PARTITIONS]
+
+
+async def test_a_topic_id_that_was_unknown_to_the_acls_gets_no_batch(node, work):
+    topic_id, request = node.partition("quiet").topic_id, wide()
+    request.topic_data[0].topic_id = node.partition("bulk").topic_id
+    request.topic_data += produce_request("", batch_of(), topic_id=topic_id).topic_data
+    names = parts_of(node.node).controller.image.topic_names
+    del names[topic_id]
+    work.append_s = SLOW_S
+    work.after(1, lambda: names.update({topic_id: "quiet"}))
+    (answer,) = (await node.call(request, 13)).responses[1].partition_responses
+    assert answer.error_code == ErrorCode.UNKNOWN_TOPIC_ID
+
+
+async def test_a_topic_that_is_deleted_during_a_pause_gets_no_further_batch(node, work):
+    (client,) = await connect(node, 1)
+    topics = parts_of(node.node).controller.image.topics
+    topic, work.append_s = topics["bulk"], SLOW_S
+    work.after(1, lambda: topics.pop("bulk"))  # Its partitions are closed later.
+    send(client, wide())
+    assert await error_codes(client) == [0] + [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] * 5
+    topics["bulk"] = topic
+
+
+async def admitted_client(node, work, indexes):
+    for index in indexes:
+        node.partition("bulk", index).producers.admit((7, 0), None)
+    work.append_s = SLOW_S
+    return (await connect(node, 1))[0]
+
+
+async def test_a_partition_that_gets_its_leader_does_not_fail_a_transaction(node, work):
+    client, last = await admitted_client(node, work, ALL[:-1]), node.partition("bulk", ALL[-1])
+    last.suspend(True)
+    work.after(1, lambda: last.suspend(False))
+    send(client, transactional())
+    assert await error_codes(client) == [0] * 5 + [ErrorCode.NOT_LEADER_OR_FOLLOWER]
+
+
+async def test_a_transaction_that_ends_during_a_pause_is_not_opened_again(node, work):
+    client, last = await admitted_client(node, work, ALL), node.partition("bulk", ALL[-1])
+    work.after(1, lambda: appending.append_marker(last, (7, 0), Marker(False, 0), 0))
+    send(client, transactional())
+    assert await error_codes(client) == [0] * 5 + [ErrorCode.INVALID_TXN_STATE]
+    assert not last.producers.unstable
+
+
+async def test_the_batches_of_earlier_turns_are_not_acknowledged_without_a_lease(node, work):
+    (client,) = await connect(node, 1)
+    work.append_s = SLOW_S
+    work.after(1, lambda: parts_of(node.node).replicas.lead_until(0))
+    send(client, wide())
+    assert await error_codes(client) == [ErrorCode.NOT_LEADER_OR_FOLLOWER] * PARTITIONS
+
+
+async def test_the_next_request_does_not_wait_for_the_response_to_a_paused_one(
+    node, work, monkeypatch
+):
+    monkeypatch.setattr(ProduceWait, "is_ready", lambda _: False)
+    (client,) = await connect(node, 1)
+    work.append_s = SLOW_S
+    send(client, replace(wide(), timeout_ms=LONG_WAIT_MS), single("quiet"))
+    await until(lambda: "quiet" in work.topics)
+    assert work.topics.index("quiet") == PARTITIONS
+
+
+async def test_no_request_runs_after_one_whose_response_a_fault_drops(node, work, monkeypatch):
+    monkeypatch.setattr(ProduceWait, "is_ready", lambda _: False)
+    fault = DisconnectFault(api="Produce", when="after", count=1)
+    FaultHooks.of(parts_of(node.node).server).add(fault)
+    (client,) = await connect(node, 1)
+    work.append_s = SLOW_S
+    send(client, replace(wide(), timeout_ms=100), single("quiet"))
+    assert await client.closed_by_peer() == b""
+    assert work.topics == ["bulk"] * PARTITIONS
+
+
+async def test_a_paused_fetch_notices_the_end_of_the_lease_before_its_timer(node, work):
+    await node.call(wide(), VERSION)
+    work.read_s = SLOW_S
+    work.after(1, lambda: setattr(parts_of(node.node).replicas, "_lease_end_s", 0))
+    answers = (await node.call(wide_fetch(), VERSION)).responses[0].partitions
+    assert [each.error_code for each in answers] == [0] + [ErrorCode.NOT_LEADER_OR_FOLLOWER] * 5
 
 
 @pytest.mark.parametrize("session_epoch", [-1, 0])
