@@ -180,9 +180,8 @@ class Fetch:
 
     def _read_partitions(self, time_slice: TimeSlice | None) -> bool:
         """Return True after the last partition, or False if the others are left to a later turn."""
-        reader = self._reader
+        reader, is_late = self._reader, False
         for partition in self._unread:
-            is_late = time_slice is not None and time_slice.is_over and reader.has_records_to_send
             if is_late and self._exchange.continue_later(self._continue):
                 # A copy, because the session changes in the meantime.
                 self._is_reading, self._unread = True, iter([partition, *self._unread])
@@ -190,6 +189,7 @@ class Fetch:
             reader.read(partition)
             if not self._is_full and reader.is_full:
                 break  # The next request begins with the remaining partitions.
+            is_late = time_slice is not None and time_slice.is_over and reader.has_records_to_send
         return True
 
     def _continue(self) -> None:

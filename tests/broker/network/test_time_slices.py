@@ -437,6 +437,12 @@ async def test_a_fetch_reads_in_turns_and_misses_no_change(node, work, session_e
     assert with_records(await consumer.call(request, VERSION)) == [0]
 
 
+async def test_each_turn_makes_progress_even_if_it_begins_late(node, monkeypatch):
+    monkeypatch.setattr("minikafka.broker.runtime.time_slice.TimeSlice.is_over", True)
+    await node.call(wide(), VERSION)
+    assert with_records(await node.call(wide_fetch(), VERSION)) == [*ALL]
+
+
 async def test_a_fetch_pauses_only_when_it_has_min_bytes(node, work):
     await node.call(wide(), VERSION)
     work.read_s = SLOW_S
