@@ -82,14 +82,16 @@ async def distance(world: NetworkWorld, victim: Machine) -> None:
 async def hiccups(world: NetworkWorld, victim: Machine) -> None:
     """The nodes are 50 ms apart, and one loses all packets for 0.4 s."""
     world.change(world.node_links(), delay_s=0.025)
-    before = world.metadata_end()
+    controller, epochs = world.controller, world.partition_epochs()
     async with world.within("hiccup", SHORT):
         for _ in range(3):
             world.change(world.node_links(victim), is_cut=True)
             await asyncio.sleep(0.4)
             world.network.heal_all()
             await asyncio.sleep(world.random.uniform(2.5, 4))
-    assert world.metadata_end() == before, "a hiccup has caused an election, or fenced a node"
+    assert world.partition_epochs() == epochs, "a hiccup has changed a leader or an ISR"
+    # Both followers may miss the controller for over a second, if their new connection is hit too.
+    assert controller in (victim, world.controller), "a follower's hiccup has caused an election"
     world.change(world.node_links(), delay_s=NEAR_S)
 
 

@@ -125,10 +125,10 @@ class NetworkWorld(SimulatedCluster):
         for pair in links:
             vars(self.network.link(*pair)).update(values)
 
-    def metadata_end(self) -> int:
-        """Return the end of the metadata log, which any election or fencing moves."""
-        running = (each for each in self.machines if each.is_ready)
-        return max(parts_of(each.node).controller.quorum.end_offset for each in running)
+    def partition_epochs(self) -> list[int]:
+        """Return the epochs of the partitions of "orders", which rise if any node is fenced."""
+        topic = parts_of(self.machine(1).node).controller.image.topics["orders"]
+        return [each.partition_epoch for each in topic.partitions.values()]
 
     async def _finish_probes(self, fault: str) -> list[tuple[str, float, float]]:
         """Wait for the probes so far; return the kind, the start and the delay of each."""
