@@ -77,14 +77,18 @@ class Resolver:
         return [] if _has_answer(look_up) else name.addresses
 
     def if_moved(self, host: str, addresses: Collection[str], then: Callable[[], object]) -> None:
-        """Look up a host in the background, and call `then` if it has none of these addresses."""
+        """Call `then` if a host has none of these addresses, now or after a new look-up."""
 
-        def compare(look_up: "asyncio.Future[list[Any]]") -> None:
-            if _has_answer(look_up) and set(addresses).isdisjoint(addresses_in(look_up.result())):
-                then()
+        def has_moved() -> bool:
+            known = self._name(host).addresses
+            return bool(known) and set(addresses).isdisjoint(known)
 
-        if is_name(host):
-            self._look_up(host).add_done_callback(compare)
+        if not is_name(host):
+            return
+        if has_moved():
+            then()
+        else:
+            self._look_up(host).add_done_callback(lambda _: has_moved() and then())
 
     def prepare(self, hosts: Iterable[str]) -> None:
         """Look up new names in the background: the name servers may be dead at their first use."""

@@ -85,6 +85,13 @@ async def test_a_host_has_moved_if_an_answer_has_none_of_its_addresses(resolver,
 
 
 @simulated
+async def test_a_known_move_needs_no_name_server(resolver, names, now_s):
+    names.are_dead, moved = True, asyncio.Event()
+    resolver.if_moved("kafka", ["127.0.0.3"], moved.set)
+    assert moved.is_set()
+
+
+@simulated
 async def test_the_number_of_names_is_bounded(resolver, names, now_s):
     resolver.prepare(f"host-{each}" for each in range(module.MAX_NAMES))
     assert len(resolver._names) <= module.MAX_NAMES
