@@ -125,9 +125,9 @@ async def test_a_late_broker_is_asked_again_after_a_response_on_any_connection(s
     network = network_of(address_of(scripted))
     await network.start()
     connection = await network.connection(1, 5000, lane)
-    network.loop.block(IDLE_S)
-    network._late_at_ms[connection.address] = network.now_ms()
+    network._late_at_ms[connection.address] = network.now_ms() + 1
     assert network._is_still_late(1)
+    network.loop.block(IDLE_S)
     await connection.negotiate_versions(5000)
     assert not network._is_still_late(1)
     await network.close()
