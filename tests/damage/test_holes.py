@@ -359,7 +359,7 @@ def test_ready_nodes_have_compared_their_log_starts():
             await nodes.stop(node_id)
             nodes.machine(node_id).disk.lose(f"{DATA_DIR}/checkpoint-manifest")
         nodes.machine(1).start()
-        await asyncio.sleep(3.5)  # By now, node 1 makes long pauses between its attempts.
+        await asyncio.sleep(2.5)  # By now, node 1 makes long pauses between its attempts.
         await nodes.start(2)
         await nodes.until(lambda: nodes.machine(1).is_ready)
         assert [nodes.replica(each).start_check.claimed_start for each in (1, 2)] == [None, None]

@@ -615,7 +615,7 @@ def test_the_live_picture_does_not_return_after_the_reader_has_left(ui):
             const { fetch } = window;
             window.fetch = async (path, options) => {
                 const response = await fetch(path, options);
-                if (path !== "/api/topics") return response;
+                if (path !== "./api/topics") return response;
                 const text = await response.text();
                 const leave = async () => {
                     window.fetch = fetch;
