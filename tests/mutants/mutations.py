@@ -2009,4 +2009,44 @@ MUTATIONS = (
         "self.leaves_early(record)",
         "tests/tasks/admin/test_retry_now.py",
     ),
+    # The faults of tests/sim/seeds.txt. A seed takes another course when the code changes.
+    _mutation(
+        "seed 18: a client waits for a broker that has left the cluster",
+        "client/network/network.py",
+        "            and self._address(node_id) is not None\n",
+        "",
+        "tests/client/network/test_network.py"
+        "::test_a_removed_broker_gets_no_requests_while_it_is_connected",
+    ),
+    _mutation(
+        "seed 20057: a change of a partition is taken for one of configs",
+        "broker/handlers/shared/alterations.py",
+        "isinstance(record, TopicConfigsChanged | BrokerConfigsChanged | GroupConfigsChanged)",
+        "True",
+        "tests/broker/handlers/test_incremental_alter_configs.py"
+        "::test_a_change_that_empties_elrs_gets_a_response",
+    ),
+    _mutation(
+        "seed 302: a sole leader resumes with its old high watermark",
+        "broker/replica/partition.py",
+        "        self.is_suspended = is_suspended\n        self._set_role()\n",
+        "        self.is_suspended, before = is_suspended, self.high_watermark\n"
+        "        self._set_role()\n        self.high_watermark = before\n",
+        f"{REPLICATION}::test_a_sole_leader_advances_the_high_watermark_when_it_may_serve_again",
+    ),
+    _mutation(
+        "seed 1316: a waiting start ignores a failed disk",
+        "broker/node/node.py",
+        "[working, self.stopping]",
+        "[working]",
+        "tests/broker/node/test_cluster_start.py::test_a_disk_failure_ends_a_waiting_start",
+    ),
+    _mutation(
+        "seed 43: a clock that was just set back gives timestamps",
+        "broker/node/cluster_clock.py",
+        " or system_ms < cluster_ms - MAX_SKEW_MS",
+        "",
+        "tests/broker/node/test_cluster_clock.py"
+        "::test_a_clock_that_is_set_back_stamps_nothing_before_the_cluster_agrees",
+    ),
 )
