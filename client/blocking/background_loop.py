@@ -27,10 +27,11 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Final, Generic, Protocol, TypeVar
 
+from ...hosting.system.threads import are_threads_green
 from ..errors import ClientNotRunning, KafkaTimeout
 from ..lifecycle.lifetime import END_S, end_open_clients
 from ..lifecycle.process_end import at_end_of_child
-from ..lifecycle.threads import GreenLoop, PlainLoop, are_threads_green, start_thread
+from ..lifecycle.threads import GreenLoop, PlainLoop, start_thread
 from ..network.network import resolve
 
 SIGNAL_CHECK_S: Final = 1.0

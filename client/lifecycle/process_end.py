@@ -20,9 +20,10 @@ from concurrent.futures import Future
 from typing import Any, Final, TypeAlias
 
 from ...hosting.system.processes import register_at_fork
+from ...hosting.system.threads import are_threads_green
 from .lifetime import END_S
 from .signals import OwnHandler, end_by
-from .threads import are_threads_green, start_thread
+from .threads import start_thread
 
 LOOP_WAIT_S: Final = END_S + 1
 """How long SIGTERM waits for an event loop."""

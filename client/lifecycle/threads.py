@@ -9,7 +9,6 @@ greenlets would seem to run in it, and could use neither `asyncio.run` nor Djang
 import _thread
 import asyncio
 import contextvars
-import inspect
 import os
 import selectors
 import socket
@@ -21,13 +20,9 @@ from functools import partial
 from typing import Any, TypeVar
 
 from ...hosting.system.sockets import SelectorLoop
+from ...hosting.system.threads import are_threads_green
 
 Result = TypeVar("Result")
-
-
-def are_threads_green() -> bool:
-    """Return whether a library has replaced Python's threads."""
-    return not inspect.isbuiltin(_thread.start_new_thread)
 
 
 def start_thread(function: Callable[[], object], name: str) -> None:

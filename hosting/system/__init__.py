@@ -14,4 +14,5 @@ secret_file    a temporary file for a key
 signals        Ctrl-C, and the other requests to stop
 sockets        event loops, the options of sockets, and the limit of open descriptors
 terminal       the keyboard, standard input and output, and quoting for the shell
+threads        whether threads are real ones
 """

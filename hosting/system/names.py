@@ -9,10 +9,10 @@ import _thread
 import asyncio
 import socket
 from contextlib import suppress
-from types import BuiltinFunctionType
 from typing import Any
 
 from .sockets import in_connection_order
+from .threads import are_threads_green
 
 
 def start_look_up(host: str) -> "asyncio.Future[list[Any]]":
@@ -30,7 +30,7 @@ def start_look_up(host: str) -> "asyncio.Future[list[Any]]":
             loop.call_soon_threadsafe(*outcome)
 
     # With gevent, the thread would be a greenlet, which never runs while uvloop waits.
-    if isinstance(_thread.start_new_thread, BuiltinFunctionType):
+    if not are_threads_green():
         with suppress(RuntimeError):  # Python 3.12 starts no thread while it exits.
             _thread.start_new_thread(look_up, ())
             return future
