@@ -4,7 +4,7 @@ session           a running consumer: connects the other parts, and follows its 
 subscription      the partitions that it reads, and their fetched records
 positions         where reading starts: at the committed offset, or as `auto_offset_reset` says
 first_assignment  remembers end offsets and seeks from before a member has partitions
-unread            remembers where "latest" starts in partitions that a member gets later
+unread            remembers added partitions, in which "latest" starts at the beginning
 fetcher           fetches ahead from all brokers; resets the position after OFFSET_OUT_OF_RANGE
 truncation        detects that records which were read have disappeared (KIP-320)
 commits           commits offsets, on request or at intervals

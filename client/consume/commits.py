@@ -179,7 +179,7 @@ class Commits:
         for name, committed in commit.offsets.items():
             state = self._subscription.partitions.get(name)
             if state is not None:
-                state.committed = committed.offset
+                state.committed, state.last_commit = committed.offset, committed
 
     async def _commit_once(self, commit: Commit, deadline_ms: int) -> KafkaError | None:
         """Commit with the current generation; return None after success.

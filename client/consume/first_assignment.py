@@ -7,7 +7,7 @@ Two things from before that time decide where a partition without a committed of
     seek_to_beginning, seek_to_end     which had no partitions to apply to yet
 
 Neither applies to later assignments. In a group that never commits, a member that takes over a
-partition after a week would otherwise read that week's records again. For those, see `unread`.
+partition after a week would otherwise read that week's records again.
 """
 
 from collections.abc import Collection, Iterable, Mapping

@@ -8,7 +8,7 @@ That is the offset committed by its group, or else the offset for the time that 
 gives. Lookups run in the background whenever a partition has no position. They are repeated after
 retriable errors, and when the consumer has raised that a permission is missing. The partitions keep
 any other error until the user seeks. For the first partitions of a member, see `first_assignment`,
-and for later ones `unread`.
+and for added ones `unread`.
 
 A topic that is deleted and created again has another id. Its partitions are then `replaced`: none
 is fetched until `restart`, which looks their positions up again. All records of the new topic are
@@ -110,7 +110,7 @@ class Positions:
 
     async def note_ends(self, names: Iterable[TopicPartition]) -> None:
         """Look up the end offsets for the first assignment, for at most LEADER_WAIT_MS."""
-        first, unread, network = self.first_assignment, self.unread, self._network
+        first, network = self.first_assignment, self._network
         topic_ids = {name: network.metadata.topic_id(name.topic) for name in names}
         try:
             found = await list_offsets(
@@ -128,7 +128,6 @@ class Positions:
             for name, end in found.items()
         }
         first.note_ends(ends)
-        unread.note_ends(ends, network.now_ms())
 
     def take_uncommitted(self) -> list[PartitionState]:
         """Return the partitions whose start is known and should be committed, each only once."""
@@ -323,6 +322,7 @@ class Positions:
         for state in states:
             committed, first = found.get(state.name), self.first_assignment.take(state.name)
             topic_id, start = self.starts.pop(state.name, (None, OffsetAndMetadata(0)))
+            state.may_be_new = committed is None or committed.offset == 0
             if committed is None and is_moving:
                 state.has_moving_start = first.seek_time is None
                 self._uncommitted.append(state)
@@ -347,11 +347,9 @@ class Positions:
     def _start_as_noted(self, state: PartitionState, start: Start) -> None:
         """Start a partition without a committed offset, as noted before it was assigned."""
         seek_time, end = start
-        if seek_time is None and self.starts_at_end:
-            now_ms = self._network.now_ms()
-            end = end or self.unread.end_of(state.name, now_ms)
-            if self.unread.is_added(state.name, now_ms):
-                seek_time = EARLIEST
+        is_added = self.unread.is_added(state.name, self._network.now_ms())
+        if seek_time is None and self.starts_at_end and is_added:
+            seek_time = EARLIEST
         if end is not None and seek_time != EARLIEST:
             if end.topic_id == state.topic_id or ZERO_UUID in (end.topic_id, state.topic_id):
                 state.set_position(end.offset, end.leader_epoch, end.leader_epoch)

@@ -21,6 +21,7 @@ import asyncio
 import contextlib
 import inspect
 import logging
+import math
 from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
@@ -370,11 +371,12 @@ class GroupSession:
         self._starts = StartCommits(
             network, coordinator, subscription, fetcher, commits, timeout_ms
         )
-        # Before an added partition is read, the leader has to notice it, and all members to poll.
-        assign_ms = network.settings.metadata_max_age_ms + settings.member.max_poll_interval_ms
-        fetcher.positions.unread = UnreadPartitions(
-            assign_ms + HANDOVER_MS, commits=settings.commits_starts
-        )
+        limit_ms = math.inf
+        if not settings.commits_starts:
+            # Before an added partition is read, the leader has to notice it, and all have to poll.
+            notice_ms = network.settings.metadata_max_age_ms
+            limit_ms = notice_ms + settings.member.max_poll_interval_ms + HANDOVER_MS
+        fetcher.positions.unread = UnreadPartitions(limit_ms)
         fetcher.positions.on_found = self._on_positions_found
         self._change: Change | None = None
         """The change of the assignment that has begun, until the partitions are assigned."""
@@ -514,6 +516,7 @@ class GroupSession:
             await self._end_change()
             await self._give_up_all(commits=commits)
             if self._driver is not None:
+                await self._starts.restore_commits(self._subscription.partitions)
                 await self._starts.warn_of_uncommitted(self._subscription.partitions)
         finally:
             driver, self._driver, self._change = self._driver, None, None
@@ -619,6 +622,7 @@ class GroupSession:
             await self._auto_commit()
             if self.listener is not None:
                 await call_listener(self.listener.on_partitions_revoked, set(change.revoked))
+            await self._starts.restore_commits(change.revoked)
         await self._starts.warn_of_uncommitted([*change.lost, *change.revoked])
 
     def _schedule_commit(self, interval_ms: int) -> None:

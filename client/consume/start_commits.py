@@ -7,7 +7,9 @@ has a committed offset, its next owner therefore skips the records that this one
     otherwise                 never commit, but warn when such a partition is given up
 
 A member also commits the beginning of each partition that it sees being added, whoever will own it.
-The owner may have joined later, and then cannot tell that partition from an old one.
+The owner may have joined later, and then cannot tell that partition from an old one. Kafka has no
+conditional commit, so a delayed one can replace the owner's first commits. The owner therefore
+checks its offset before it gives up a partition that may be new.
 
 These commits run in the background. One that fails is logged, and reading continues without it.
 """
@@ -16,6 +18,7 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -106,6 +109,20 @@ class StartCommits:
         while any(each.position is None and each.error is None for each in self._states(names)):
             if not await self._fetcher.updated.wait(deadline_ms):
                 return
+
+    async def restore_commits(self, names: Collection[TopicPartition]) -> None:
+        """Repeat this member's commits that another one has set back to the beginning."""
+        commits = self._commits
+        if commits is None or not self._fetcher.positions.starts_at_end:
+            return
+        states = [each for each in self._states(names) if each.may_be_new and each.was_read]
+        # A failure at worst repeats the first records of a partition, as a crash would.
+        with suppress(KafkaError, TimeoutError):
+            async with asyncio.timeout(LOOKUP_MS / 1000):
+                asked = [each.name for each in states]
+                found = await fetch_committed(self._coordinator, asked, LOOKUP_MS)
+                if _set_back(states, found):
+                    await commits.try_once(partial(_set_back, states, found), LOOKUP_MS)
 
     async def warn_of_uncommitted(self, names: Collection[TopicPartition]) -> None:
         """Warn, once, if the program gives up partitions for which it has never committed."""
@@ -200,6 +217,17 @@ class StartCommits:
     ) -> list[TopicPartition]:
         found = await fetch_committed(self._coordinator, names, timeout_ms, require_stable=True)
         return [name for name in names if name not in found]
+
+
+def _set_back(
+    states: list[PartitionState], found: Mapping[TopicPartition, OffsetAndMetadata]
+) -> dict[TopicPartition, OffsetAndMetadata]:
+    """Return the last commit of each partition for which the group has an earlier offset."""
+    return {
+        state.name: last
+        for state in states
+        if (last := state.last_commit) and found.get(state.name, last).offset < last.offset
+    }
 
 
 def _listed(names: list[TopicPartition]) -> str:

@@ -194,10 +194,12 @@ class PartitionState:
         "high_watermark",
         "is_in_flight",
         "is_paused",
+        "last_commit",
         "last_error",
         "last_stable_offset",
         "last_turn",
         "limit",
+        "may_be_new",
         "missing_offset",
         "name",
         "position_epoch",
@@ -231,6 +233,10 @@ class PartitionState:
         """Whether to start at the offset that the group has committed, if there is one."""
         self.committed: int | None = None
         """The committed offset, as far as this consumer knows."""
+        self.last_commit: OffsetAndMetadata | None = None
+        """What this consumer has last committed since the partition was assigned."""
+        self.may_be_new = False
+        """Whether the group had made no progress here when the partition was assigned."""
         self.has_moving_start = False
         """Whether auto_offset_reset chose the start, and would choose a later one next time."""
         self.was_read = False
@@ -309,7 +315,7 @@ class PartitionState:
     def clear(self) -> None:
         """Drop the position, and all else that is known about the log."""
         self.forget()
-        self.decode_offset = self.reset_to = self.committed = None
+        self.decode_offset = self.reset_to = self.committed = self.last_commit = None
         self.high_watermark = self.last_stable_offset = None
         self.topic_id, self.fetch_offset = ZERO_UUID, -1
 

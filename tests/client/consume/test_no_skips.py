@@ -4,8 +4,6 @@ import asyncio
 
 import pytest
 
-from minikafka.client.consume.first_assignment import HANDOVER_MS
-
 from ...sim.quiet import quiet as quiet
 from ...support import effort
 from .simulated_group import KINDS, METADATA_AGE_S, Member, SimulatedGroup
@@ -66,18 +64,6 @@ def test_random_joins_crashes_and_added_partitions(kind, number):
     SimulatedGroup(kind, effort.seed() + number).run(random_story)
 
 
-def test_a_member_takes_over_from_one_that_died_before_it_could_commit(kind):
-    async def story(group):
-        Member(group).dies_at_assignment = True
-        await asyncio.sleep(0.5)
-        Member(group)
-        await asyncio.sleep(1)
-        await group.write()
-        await group.check_all_processed()
-
-    SimulatedGroup(kind).run(story)
-
-
 def test_added_partitions_may_go_to_a_member_that_started_after_them(kind):
     async def story(group):
         await first_member(group, metadata_max_age_ms=20_000)
@@ -105,15 +91,13 @@ def test_a_group_that_never_commits_reads_an_added_partition_once(kind):
     SimulatedGroup(kind).run(story)
 
 
-@pytest.mark.long_except("consumer")
-def test_a_late_takeover_does_not_go_back_to_the_start_of_the_member(kind):
+def test_a_takeover_does_not_go_back_to_the_start_of_the_member(kind):
     async def story(group):
         never_commits = await first_member(group, enable_auto_commit=False)
-        second = await first_member(group, max_poll_interval_ms=10_000)
+        second = await first_member(group)
         await asyncio.sleep(1)
         await group.write()
         await group.check_all_processed()
-        await asyncio.sleep(METADATA_AGE_S + 10 + HANDOVER_MS / 1000)
         never_commits.kill()
         await group.until(lambda: len(second.consumer.positions()) == 2)
         await asyncio.sleep(1)

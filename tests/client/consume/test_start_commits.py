@@ -7,6 +7,7 @@ import pytest
 from minikafka import Consumer, ErrorCode, NoOffset, RebalanceListener, TopicPartition, Worker
 from minikafka.client.consume import start_commits
 from minikafka.client.consume.commits import Commits
+from minikafka.client.group.offsets import Commit, OffsetAndMetadata
 
 from ...support.waiting import DEADLINE_MS, until
 from ...transport.scripted_broker import SILENCE
@@ -155,9 +156,9 @@ async def test_a_leader_assigns_an_added_partition_when_it_has_an_offset(
 
 
 @pytest.mark.parametrize("group_protocol", ["consumer"])
-@pytest.mark.parametrize(("options", "start"), [(AUTOMATIC, 10), (MANUAL, 11)])
-async def test_the_start_in_a_partition_that_is_taken_over(
-    cluster, scripted, group, options, start
+@pytest.mark.parametrize("options", [AUTOMATIC, MANUAL])
+async def test_an_old_partition_that_is_taken_over_starts_at_its_end(
+    cluster, scripted, group, options
 ):
     class Listener(RebalanceListener):
         def on_partitions_assigned(self, assigned):
@@ -170,7 +171,7 @@ async def test_the_start_in_a_partition_that_is_taken_over(
         await read_new_record(group, consumer)
         group.withdrawn = set()
         await poll_until(consumer, lambda: T1 in consumer.positions())
-        assert consumer.positions()[T1] == start
+        assert consumer.positions()[T1] == 11
 
 
 async def test_an_added_partition_has_no_start_without_a_reset_policy(cluster, scripted, group):
@@ -267,3 +268,33 @@ def test_a_worker_commits_each_start_before_it_calls_the_handler(monkeypatch, ex
     monkeypatch.setattr(Commits, "_request", note)
     SimulatedGroup("eager").run(story)
     assert bool(outside_transactions) != exactly_once
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("leaves", ["close", "rebalance"])
+@pytest.mark.parametrize(("late", "kept"), [(0, (1, "note")), (5, (5, ""))])
+def test_a_delayed_commit_of_a_start_does_not_outlast_a_handover(kind, leaves, late, kept):
+    added = [TopicPartition("t", index) for index in range(2, 6)]
+
+    async def story(group):
+        owner = Member(group).consumer
+        await group.until(owner.positions)
+        await group.add_partitions(len(added))
+        await group.check_all_processed()
+        await owner.commit(dict.fromkeys(added, OffsetAndMetadata(1, "note")))
+        # As from another member: the owner does not learn of this commit.
+        commits = owner._running.group.commits
+        delayed = Commit(dict.fromkeys(added, OffsetAndMetadata(late)), None)
+        assert not await commits._commit_once(delayed, commits._network.now_ms() + 1000)
+        if leaves == "close":
+            await owner.close()
+        else:
+            Member(group, enable_auto_commit=False)
+        await group.until(lambda: leaves == "close" or not owner.assignment() >= set(added))
+        await asyncio.sleep(1)
+        moved = added if leaves == "close" else set(added) - owner.assignment()
+        stored = await group.admin.list_group_offsets("g")
+        assert {(stored[each].offset, stored[each].metadata) for each in moved} == {kept}
+        assert sorted(group.processed) == sorted(group.written)
+
+    SimulatedGroup(kind).run(story)

@@ -1,14 +1,12 @@
-"""Which partitions count as added, and which end offsets a member keeps."""
+"""Which partitions count as added."""
 
 import pytest
 
 from minikafka import TopicPartition
-from minikafka.client.consume.first_assignment import LogEnd
 from minikafka.client.consume.unread import UnreadPartitions
 from minikafka.client.network.metadata import PartitionInfo, TopicInfo
 
 T0, T1, T2 = (TopicPartition("t", index) for index in range(3))
-END = LogEnd(b"id", 7, 0)
 
 
 def topic(count: int, topic_id: bytes = b"id") -> TopicInfo:
@@ -16,10 +14,9 @@ def topic(count: int, topic_id: bytes = b"id") -> TopicInfo:
     return TopicInfo.of("t", topic_id, False, partitions)
 
 
-def grown(*, commits: bool = True) -> UnreadPartitions:
-    unread = UnreadPartitions(50, commits=commits)
+def grown(*limit_ms: int) -> UnreadPartitions:
+    unread = UnreadPartitions(*limit_ms)
     assert unread.note_topic(topic(1), 0) == []
-    unread.note_ends({T0: END}, 10)
     assert unread.note_topic(topic(2), 100) == [T1]
     return unread
 
@@ -28,14 +25,9 @@ def test_a_partition_is_added_even_before_the_metadata_has_it():
     assert [grown().is_added(each, 10**12) for each in (T0, T1, T2)] == [False, True, True]
 
 
-def test_an_end_offset_is_kept_for_a_limited_time():
-    assert [grown().end_of(T0, now_ms) for now_ms in (59, 60)] == [END, None]
-
-
 def test_a_group_that_may_never_commit_does_not_go_back_later():
-    unread = grown(commits=False)
+    unread = grown(50)
     assert [unread.is_added(T1, now_ms) for now_ms in (149, 150)] == [True, False]
-    assert unread.end_of(T0, 10) is None
 
 
 def test_old_metadata_and_a_new_topic_add_nothing():
@@ -49,5 +41,5 @@ def test_old_metadata_and_a_new_topic_add_nothing():
 def test_only_subscribed_topics_are_remembered(subscribed):
     unread = grown()
     unread.keep_only({subscribed})
-    kept = {unread.end_of(T0, 10) == END, unread.is_added(T1, 200), unread.is_added(T2, 200)}
+    kept = {unread.is_added(T1, 200), unread.is_added(T2, 200)}
     assert kept == {subscribed == "t"}
