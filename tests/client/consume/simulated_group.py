@@ -92,7 +92,7 @@ class Member(RebalanceListener):
         self.dies_at_first_record = False
         """Whether it crashes at a record of a partition in which the group has processed none."""
         self.dies_at_assignment = False
-        self.process.create_task(self._read())
+        self.reading = self.process.create_task(self._read())
 
     def on_partitions_assigned(self, assigned) -> None:
         if assigned and self.dies_at_assignment:

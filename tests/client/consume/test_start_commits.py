@@ -277,7 +277,8 @@ def test_a_delayed_commit_of_a_start_does_not_outlast_a_handover(kind, leaves, l
     added = [TopicPartition("t", index) for index in range(2, 6)]
 
     async def story(group):
-        owner = Member(group).consumer
+        member = Member(group)
+        owner = member.consumer
         await group.until(owner.positions)
         await group.add_partitions(len(added))
         await group.check_all_processed()
@@ -287,6 +288,7 @@ def test_a_delayed_commit_of_a_start_does_not_outlast_a_handover(kind, leaves, l
         delayed = Commit(dict.fromkeys(added, OffsetAndMetadata(late)), None)
         assert not await commits._commit_once(delayed, commits._network.now_ms() + 1000)
         if leaves == "close":
+            member.reading.cancel()
             await owner.close()
         else:
             Member(group, enable_auto_commit=False)
@@ -298,3 +300,56 @@ def test_a_delayed_commit_of_a_start_does_not_outlast_a_handover(kind, leaves, l
         assert sorted(group.processed) == sorted(group.written)
 
     SimulatedGroup(kind).run(story)
+
+
+@pytest.mark.parametrize(
+    ("reset", "earlier", "is_restored"),
+    [
+        ("latest", {}, True),
+        ("latest", {T0: 0}, True),
+        ("latest", {T0: 3}, False),
+        ("earliest", {}, False),
+    ],
+)
+async def test_a_commit_is_restored_only_where_a_start_may_have_replaced_it(
+    scripted, group, reset, earlier, is_restored
+):
+    group.committed |= earlier
+    async with member_at(scripted, **AUTOMATIC | {"auto_offset_reset": reset}) as consumer:
+        group.values += 1
+        (offset,) = await take(consumer, 1)
+        await consumer.commit()
+        group.committed[T0] = 0
+    assert group.committed[T0] == (offset + 1 if is_restored else 0)
+
+
+async def test_a_refusal_to_restore_a_commit_does_not_fail_close(scripted, group):
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        await consumer.commit()
+        group.committed[T0] = 0
+        group.commit_codes.append(ErrorCode.GROUP_AUTHORIZATION_FAILED)
+    assert not group.commit_codes
+    assert group.has_left
+
+
+async def test_a_commit_from_before_reading_again_is_not_restored(scripted, group):
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        await consumer.commit()
+        group.committed[T0] = 0  # As in a cluster that was restored from a backup.
+        consumer._feed.read_again()
+        assert await consumer.position(T0) == 0
+    assert group.committed[T0] == 0
+
+
+@pytest.mark.parametrize("options", [AUTOMATIC, MANUAL])
+async def test_only_with_auto_commit_a_partition_stays_added(cluster, scripted, group, options):
+    async with member_at(scripted, **options) as consumer:
+        await read_new_record(group, consumer)
+        cluster.leaders[1] = 1
+        consumer._feed.request_refresh()
+        await until(lambda: consumer._running.network.metadata.partition(*T1))
+        much_later_ms = 10**15
+        unread = consumer._running.fetcher.positions.unread
+        assert unread.is_added(T1, much_later_ms) == (options is AUTOMATIC)
