@@ -163,6 +163,9 @@ class Commits:
         if not commit.offsets:
             return
         async with self._lock:
+            for name in commit.offsets:  # This commit may be stored even if it seems to fail.
+                if state := self._subscription.partitions.get(name):
+                    state.last_commit = None
             while (error := await self._commit_once(commit, deadline_ms)) is not None:
                 if self._network.now_ms() >= deadline_ms:
                     raise error

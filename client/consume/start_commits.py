@@ -222,11 +222,11 @@ class StartCommits:
 def _set_back(
     states: list[PartitionState], found: Mapping[TopicPartition, OffsetAndMetadata]
 ) -> dict[TopicPartition, OffsetAndMetadata]:
-    """Return the last commit of each partition for which the group has an earlier offset."""
+    """Return the last commit of each partition whose offset is 0 again."""
     return {
         state.name: last
         for state in states
-        if (last := state.last_commit) and found.get(state.name, last).offset < last.offset
+        if (last := state.last_commit) and found.get(state.name, last).offset == 0 < last.offset
     }
 
 

@@ -234,7 +234,7 @@ class PartitionState:
         self.committed: int | None = None
         """The committed offset, as far as this consumer knows."""
         self.last_commit: OffsetAndMetadata | None = None
-        """What this consumer has last committed since the partition was assigned."""
+        """This consumer's last commit since the partition was assigned, if that has succeeded."""
         self.may_be_new = False
         """Whether the group had made no progress here when the partition was assigned."""
         self.has_moving_start = False

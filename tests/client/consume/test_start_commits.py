@@ -4,7 +4,15 @@ import asyncio
 
 import pytest
 
-from minikafka import Consumer, ErrorCode, NoOffset, RebalanceListener, TopicPartition, Worker
+from minikafka import (
+    Consumer,
+    ErrorCode,
+    KafkaError,
+    NoOffset,
+    RebalanceListener,
+    TopicPartition,
+    Worker,
+)
 from minikafka.client.consume import start_commits
 from minikafka.client.consume.commits import Commits
 from minikafka.client.group.offsets import Commit, OffsetAndMetadata
@@ -353,3 +361,22 @@ async def test_only_with_auto_commit_a_partition_stays_added(cluster, scripted, 
         much_later_ms = 10**15
         unread = consumer._running.fetcher.positions.unread
         assert unread.is_added(T1, much_later_ms) == (options is AUTOMATIC)
+
+
+async def test_an_earlier_offset_that_is_no_start_is_kept(scripted, group):
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        await consumer.commit()
+        group.committed[T0] = 2  # As by a transaction of the program.
+    assert group.committed[T0] == 2
+
+
+async def test_a_rewind_is_kept_although_its_commit_seemed_to_fail(scripted, group):
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        await consumer.commit()
+        group.commit_codes.append(ErrorCode.UNKNOWN_SERVER_ERROR)
+        with pytest.raises(KafkaError):
+            await consumer.commit({T0: 0})
+        group.committed[T0] = 0
+    assert group.committed[T0] == 0
