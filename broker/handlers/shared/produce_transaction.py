@@ -38,7 +38,7 @@ FIRST_VERSION_THAT_ADDS = 12
 """The first version whose clients leave it to the broker to add partitions."""
 
 RefusedPartition: TypeAlias = tuple[ProduceRequestTopic, int, AppendResult]
-"""A partition that the coordinator has refused: its topic and index, and the error."""
+"""A partition whose batch is refused: its topic and index, and the error."""
 Resume: TypeAlias = Callable[[Iterable[RefusedPartition]], None]
 
 
@@ -119,8 +119,9 @@ class BeginningRequest:
     def _continue(self, results: Results) -> None:
         """Continue the request without the partitions that the coordinator has refused."""
         self._is_waiting = False
-        refused: list[RefusedPartition] = []
-        for name, (topic, data, partition, producer, sequence, known) in self._first.items():
+        refused = self._refuse_unasked()
+        for name, batch in self._first.items():
+            _, _, partition, producer, sequence, known = batch
             if known is None:  # With an epoch for each transaction, each begins with sequence 0.
                 partition.producers.begin_at(0 if self._is_adding else sequence, producer)
             if not results[name]:
@@ -129,7 +130,26 @@ class BeginningRequest:
             error = for_client(results[name], ApiKey.PRODUCE, self._exchange.version)
             cause = ErrorCode(results[name]).message  # `error` may stand for other causes too.
             message = f"the transaction coordinator refused {partition}: {cause}"
-            refused.append((topic, data.index, AppendResult(error, message)))
-            topic.partition_data = [each for each in topic.partition_data if each is not data]
+            refused.append(_take_out(batch, AppendResult(error, message)))
         self._context.replicas.settle_soon()
         self._resume(refused)
+
+    def _refuse_unasked(self) -> list[RefusedPartition]:
+        """Refuse the partitions that this broker has begun to lead during the wait.
+
+        The question did not name them, so an append would fail with INVALID_TXN_STATE, and end the
+        transaction. They get the error that they would have got at once, which producers retry.
+        """
+        refused: list[RefusedPartition] = []
+        for batch in list(_find_first_batches(self._request, self._context)):
+            if batch.partition.log_name not in self._first:
+                self._context.replicas.note_rejected(batch.partition, batch.data.records or b"")
+                refused.append(_take_out(batch, AppendResult(ErrorCode.NOT_LEADER_OR_FOLLOWER)))
+        return refused
+
+
+def _take_out(batch: FirstBatch, result: AppendResult) -> RefusedPartition:
+    """Remove a batch from its request."""
+    topic = batch.topic
+    topic.partition_data = [each for each in topic.partition_data if each is not batch.data]
+    return topic, batch.data.index, result

@@ -232,6 +232,30 @@ async def test_only_the_refused_partitions_of_a_request_fail(
     }
 
 
+@pytest.mark.parametrize("version", [VERIFIES, ADDS])
+async def test_a_partition_that_gets_its_leader_during_the_question_can_be_tried_again(
+    node: ServedNode, coordinator: Coordinator, version: int
+) -> None:
+    coordinator.is_waiting = True
+    node.partition("orders", 1).suspend(True)
+    client, request = await node.connect(), request_of()
+    request.topic_data[0].partition_data += request_of(index=1).topic_data[0].partition_data
+    client.send(request, version)
+    await until(lambda: coordinator.questions)
+    node.partition("orders", 1).suspend(False)
+    coordinator.is_waiting = False
+    coordinator.answer()
+    (topic,) = (await client.receive(ProduceRequest, version)).responses
+    assert sorted((each.index, each.error_code) for each in topic.partition_responses) == [
+        (0, ErrorCode.NONE),
+        (1, ErrorCode.NOT_LEADER_OR_FOLLOWER),
+    ]
+    # The next batch may be in flight already, and must not overtake the first.
+    assert await sent(node, 1, index=1, version=version) is not ErrorCode.NONE
+    for sequence in range(2):
+        assert await sent(node, sequence, index=1, version=version) is ErrorCode.NONE
+
+
 async def test_a_late_answer_does_not_begin_another_transaction(
     node: ServedNode, coordinator: Coordinator
 ) -> None:
