@@ -339,7 +339,7 @@ class PartitionReader:
     def read(self, wanted: SessionPartition) -> None:
         """Read one partition, add the result to the response, and watch for changes."""
         partition = self._find(wanted)
-        if isinstance(partition, ErrorCode):
+        if not isinstance(partition, Partition):
             self._refuse(wanted, refusal(wanted.asked, partition))
             return
         offset = wanted.asked.fetch_offset
@@ -357,8 +357,8 @@ class PartitionReader:
             self._refuse(wanted, failed_read(wanted.asked, partition, error))
             return
         if records is not None:
-            self._read_bytes += len(records)
-            self._left_bytes = max(self._left_bytes - len(records), 0)
+            self._read_bytes += records.length
+            self._left_bytes = max(self._left_bytes - records.length, 0)
             self._left_checks -= records.checked_batches
             if self._left_checks <= 0:
                 self._left_bytes, self._must_respond = 0, True
@@ -411,7 +411,7 @@ class PartitionReader:
         topic = find_topic(self._context.controller.image, wanted.topic, wanted.topic_id)
         if self._access is not FULL_ACCESS and self._is_denied(wanted, topic):
             return ErrorCode.TOPIC_AUTHORIZATION_FAILED
-        if isinstance(topic, ErrorCode):
+        if not isinstance(topic, TopicImage):
             return topic
         partition = find_replica(topic, wanted.asked.partition, self._context.replicas)
         if isinstance(partition, Unserved):
@@ -451,7 +451,7 @@ class PartitionReader:
         if records is None:
             size_bytes, end_offset = 0, up_to if at_least_one else offset
         else:
-            size_bytes, end_offset = len(records), records.end_offset
+            size_bytes, end_offset = records.length, records.end_offset
             # A read ends with its segment. If there is a later one, waiting is pointless.
             self._must_respond |= offset < partition.log.segments[-1].base_offset
         if end_offset < up_to:

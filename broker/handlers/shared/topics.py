@@ -39,7 +39,7 @@ def find_replica(
 
     The error NOT_LEADER_OR_FOLLOWER can also mean that this broker is about to open the replica.
     """
-    if isinstance(found, ErrorCode):
+    if not isinstance(found, TopicImage):  # Faster than a test for an enum.
         return Unserved(found)
     name = found.name, index
     replica = replicas.partitions.get(name) or replicas.unserved.get(name)
