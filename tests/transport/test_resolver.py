@@ -125,7 +125,7 @@ async def test_a_name_resolves_although_no_thread_can_start(monkeypatch):
         return [(0, 0, 0, "", (*OLD, 0))]
 
     monkeypatch.setattr("_thread.start_new_thread", refuse)
-    monkeypatch.setattr("minikafka.hosting.system.names.BuiltinFunctionType", object)
+    monkeypatch.setattr("minikafka.hosting.system.names.are_threads_green", lambda: False)
     monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", getaddrinfo)
     assert await Resolver().fresh("kafka") == OLD
 
