@@ -101,6 +101,15 @@ async def test_later_partitions_share_the_rest_of_max_bytes(node: ServedNode) ->
     assert all(each.high_watermark == 2 for each in answers)
 
 
+async def test_each_partition_counts_once_against_max_bytes(node: ServedNode) -> None:
+    await node.create("orders", partitions=3)
+    for index in range(3):
+        await node.produce("orders", batch_of(), index=index)
+    request = request_of({"orders": [0, 0, 0]}, max_bytes=3 * BATCH_BYTES)
+    answers = (await node.call(request, 12)).responses[0].partitions
+    assert [len(each.records) for each in answers] == [BATCH_BYTES] * 3
+
+
 async def test_only_the_first_partition_with_data_may_pass_the_limit(node: ServedNode) -> None:
     await node.create("orders", partitions=3)
     for index in (1, 2):

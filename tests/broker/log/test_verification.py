@@ -203,3 +203,25 @@ def test_a_read_verifies_batches_across_the_ends_of_its_buffer(value_bytes):
             disk.flip_bit(file.path, 8 * position)
             found = count_unbroken(file, 0, file.size_bytes, range(count), log.expected)
             assert found == count * is_intact
+
+
+@pytest.mark.parametrize("value_bytes", [1, VERIFY_WINDOW_BYTES])
+@pytest.mark.parametrize(
+    "right_epochs",
+    [(1, 1, 3, 3), (0, 1, 3, 3), (1, 2, 3, 3), (1, 1, 2, 3), (1, 1, 3, 4)],
+    ids=["intact", "first", "end of an epoch", "start of an epoch", "last"],
+)
+def test_a_read_verifies_the_first_and_last_batch_of_each_epoch(right_epochs, value_bytes):
+    epochs = (1, 1, 3, 3)
+    log = Log.open(SimulatedFiles(SimulatedDisk()), "/log", LogOptions())
+    for offset, epoch in enumerate(epochs):
+        records = [Record(0, 1, None, bytes(value_bytes))]
+        batch = build_batch(records, base_offset=offset, leader_epoch=epoch)
+        log.stage(memoryview(batch), read_header(batch))
+    log.close(sync=True)
+    log.expected.has_right_epoch = lambda header: (
+        header.partition_leader_epoch == right_epochs[header.base_offset]
+    )
+    file = log.segments[0].file
+    found = count_unbroken(file, 0, file.size_bytes, range(len(epochs)), log.expected)
+    assert found == (len(epochs) if epochs == right_epochs else 0)

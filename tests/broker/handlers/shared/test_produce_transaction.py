@@ -256,6 +256,42 @@ async def test_a_partition_that_gets_its_leader_during_the_question_can_be_tried
         assert await sent(node, sequence, index=1, version=version) is ErrorCode.NONE
 
 
+async def test_each_partition_that_the_question_did_not_name_waits_for_its_refused_batch(
+    node: ServedNode, coordinator: Coordinator
+) -> None:
+    await node.create("payments")
+    for index in range(2):
+        # Once records are deleted, an unknown producer may begin with any sequence.
+        await node.produce("orders", batch_of(), index=index)
+        node.partition("orders", index).log.advance_start(1)
+        node.partition("orders", index).suspend(True)
+    client, request = await node.connect(), request_of()
+    request.topic_data[0].name = "payments"
+    request.topic_data += request_of(5).topic_data
+    request.topic_data[1].partition_data += request_of(5, index=1).topic_data[0].partition_data
+    coordinator.is_waiting = True
+    client.send(request, VERIFIES)
+    await until(lambda: coordinator.questions)
+    for index in range(2):
+        node.partition("orders", index).suspend(False)
+    coordinator.is_waiting = False
+    coordinator.answer()
+    topics = (await client.receive(ProduceRequest, VERIFIES)).responses
+    assert sorted(
+        (topic.name, each.index, each.error_code)
+        for topic in topics
+        for each in topic.partition_responses
+    ) == [
+        ("orders", 0, ErrorCode.NOT_LEADER_OR_FOLLOWER),
+        ("orders", 1, ErrorCode.NOT_LEADER_OR_FOLLOWER),
+        ("payments", 0, ErrorCode.NONE),
+    ]
+    for index in range(2):
+        assert await sent(node, 6, index=index, version=VERIFIES) is not ErrorCode.NONE
+        for sequence in (5, 6):
+            assert await sent(node, sequence, index=index, version=VERIFIES) is ErrorCode.NONE
+
+
 async def test_a_late_answer_does_not_begin_another_transaction(
     node: ServedNode, coordinator: Coordinator
 ) -> None:
