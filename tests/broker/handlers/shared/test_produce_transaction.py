@@ -251,7 +251,8 @@ async def test_a_partition_that_gets_its_leader_during_the_question_can_be_tried
         (1, ErrorCode.NOT_LEADER_OR_FOLLOWER),
     ]
     # The next batch may be in flight already, and must not overtake the first.
-    assert await sent(node, 1, index=1, version=version) is not ErrorCode.NONE
+    errors = {VERIFIES: ErrorCode.NOT_ENOUGH_REPLICAS, ADDS: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER}
+    assert await sent(node, 1, index=1, version=version) is errors[version]
     for sequence in range(2):
         assert await sent(node, sequence, index=1, version=version) is ErrorCode.NONE
 
@@ -287,7 +288,7 @@ async def test_each_partition_that_the_question_did_not_name_waits_for_its_refus
         ("payments", 0, ErrorCode.NONE),
     ]
     for index in range(2):
-        assert await sent(node, 6, index=index, version=VERIFIES) is not ErrorCode.NONE
+        assert await sent(node, 6, index=index, version=VERIFIES) is ErrorCode.NOT_ENOUGH_REPLICAS
         for sequence in (5, 6):
             assert await sent(node, sequence, index=index, version=VERIFIES) is ErrorCode.NONE
 
