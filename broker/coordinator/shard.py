@@ -31,6 +31,7 @@ from ...protocol.records import BatchBuilder, iterate, iterate_batches, read_hea
 from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
+from ..replica.waiting import wait_for_high_watermark
 from ..runtime.process import WallClock
 from ..runtime.step_type import Steps
 from ..runtime.steps import ENTRIES_PER_STEP
@@ -203,14 +204,9 @@ class Shard(ABC):
 
     async def wait_for_high_watermark(self) -> None:
         """Wait until all records of earlier leaders are replicated."""
-        over: asyncio.Future[None] = self._loop.create_future()
-        wait = HighWatermarkWait(self.partition, self._end_offset, over)
-        if not wait.is_ready():
-            number = self._replicas.park(wait, [self.partition], NO_DEADLINE_MS)
-            try:
-                await over
-            finally:
-                self._replicas.cancel(number)
+        await wait_for_high_watermark(
+            self._replicas, self.partition, self._end_offset, NO_DEADLINE_MS
+        )
 
     def _replay_batch(self, batch: Buffer) -> Steps[None]:
         header = read_header(batch)
@@ -308,28 +304,3 @@ class AppendWait:
             self._partition,
             exc_info=error,
         )
-
-
-class HighWatermarkWait:
-    """Waits until the high watermark reaches `offset`, and then completes `over`."""
-
-    __slots__ = ("_offset", "_over", "_partition")
-
-    def __init__(self, partition: Partition, offset: int, over: asyncio.Future[None]) -> None:
-        self._partition = partition
-        self._offset = offset
-        self._over = over
-
-    def is_ready(self) -> bool:
-        """Whether the high watermark has reached the offset."""
-        return self._partition.high_watermark >= self._offset
-
-    def finish(self) -> None:
-        """Wake the task that waits for the high watermark."""
-        if not self._over.done():
-            self._over.set_result(None)
-
-    def fail(self, error: Exception) -> None:
-        """Raise the error in the task that waits for the high watermark."""
-        if not self._over.done():
-            self._over.set_exception(error)

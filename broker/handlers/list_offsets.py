@@ -2,6 +2,10 @@
 
 For consumers of committed records, the partition ends at the last stable offset.
 
+On a single Kafka broker, the end includes every acknowledged record. Here, acks=1 is answered
+before the flush, and the high watermark moves after it. So a leader that is the only in-sync
+replica first waits for that flush, for up to MAX_FLUSH_WAIT_MS.
+
 For a timestamp the log opens the batch that contains the record, since the response is the offset
 of a record, not of a batch. If no record has this timestamp or a later one, offset and timestamp
 are -1. This can take many milliseconds, and a request may name thousands of partitions. So other
@@ -34,8 +38,9 @@ from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ..log.files import CorruptLog, StorageError
 from ..log.time_lookup import FoundOffset, Walk
-from ..replica.manager import Unserved
+from ..replica.manager import ReplicaManager, Unserved
 from ..replica.partition import Partition
+from ..replica.waiting import wait_for_high_watermark
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from .shared.topics import look_up, unreadable
@@ -43,6 +48,7 @@ from .shared.topics import look_up, unreadable
 log = logging.getLogger("minikafka.list_offsets")
 
 FIRST_VERSION_WITH_NOT_AVAILABLE = 5
+MAX_FLUSH_WAIT_MS = 1000
 _NOTHING_TIERED = (LATEST_TIERED_TIMESTAMP, EARLIEST_PENDING_UPLOAD_TIMESTAMP)
 _FIRST_VERSION_OF = {
     MAX_TIMESTAMP: 7,
@@ -56,6 +62,7 @@ async def handle(
     exchange: Exchange, request: ListOffsetsRequest, context: Context
 ) -> ListOffsetsResponse:
     """Return the offset for each partition's timestamp; INVALID_REQUEST if one is repeated."""
+    await _wait_for_flushes(request, context.replicas)
     topics: dict[str, dict[int, list[ListOffsetsRequestPartition]]] = {}
     for topic in request.topics:
         for wanted in topic.partitions:
@@ -79,6 +86,35 @@ async def handle(
             for name, partitions in topics.items()
         ]
     )
+
+
+async def _wait_for_flushes(request: ListOffsetsRequest, replicas: ReplicaManager) -> None:
+    if replicas.faults.disk.hangs:
+        return
+    ends = {
+        partition: end_offset
+        for topic in request.topics
+        for wanted in topic.partitions
+        if wanted.timestamp >= 0 or wanted.timestamp in (LATEST_TIMESTAMP, MAX_TIMESTAMP)
+        if (partition := replicas.find(topic.name, wanted.partition_index))
+        if (end_offset := _end_after_flush(partition))
+    }
+    deadline_ms = replicas.now_ms() + MAX_FLUSH_WAIT_MS
+    for partition, end_offset in ends.items():
+        if (left_ms := deadline_ms - replicas.now_ms()) > 0:
+            await wait_for_high_watermark(replicas, partition, end_offset, left_ms)
+
+
+def _end_after_flush(partition: Partition) -> int | None:
+    """Return the end of the acknowledged records, if only a flush keeps them from consumers."""
+    # A failed write or a truncation may have removed the batch since.
+    end_offset = min(partition.early_ack_offset, partition.log.log_end_offset)
+    if end_offset <= partition.log.flushed_offset or not partition.is_leader:
+        return None
+    # Below min.insync.replicas, the high watermark stands still even after the flush.
+    if len(partition.isr) > 1 or partition.refuse_few(after_append=False):
+        return None
+    return end_offset
 
 
 async def _answer(

@@ -193,6 +193,8 @@ class ReplicaManager:
         self._staged[partition] = None
         if result.error_code:
             self.note_rejected(partition, batch)
+        elif acks != appending.ALL_ACKS:
+            partition.early_ack_offset = partition.log.log_end_offset
         return result
 
     def note_rejected(self, target: Partition | tuple[str | bytes, int], batch: Buffer) -> None:
