@@ -4,16 +4,20 @@
        ^       50 ms to 1 s    if there is a                 node and voters?    request …
        │       after the       cluster secret                       │ no               │
        │       last failure                                         v                  v
-       └─────────────────────────────────────────────────── error, timeout, cancelled request
+       └──────────────────────────────────────────────────────────── error, or a long silence
 
-One request is sent at a time, and the others wait. Any failure closes the connection, including the
-cancellation of a request: otherwise its response would be taken for that of the next request. After
-a failure it is unknown whether the other node has executed the request.
+One request is sent at a time, and the others wait. An error closes the connection. After a failure
+it is unknown whether the other node has executed the request.
+
+A secured connection takes five round trips to open. If they all had to fit into the timeout of one
+request, slow nodes would close each connection just before it is usable. So a handshake or an
+exchange continues after its request has timed out or was cancelled, and the next request waits for
+it. A late response is discarded. The connection closes only if a round trip takes over GRACE_S.
 """
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from random import Random
 from typing import Any, TypeVar
 
@@ -34,6 +38,8 @@ from ...transport.errors import AuthenticationFailed
 from .messages import RaftFetchResponse, VoteResponse
 
 CONNECT_MS = 10_000
+GRACE_S = 2.0
+"""The time for each round trip of a request that has timed out or was cancelled."""
 FIRST_BACKOFF_S = 0.05
 LONGEST_BACKOFF_S = 1.0
 MAX_IDLE_S = 30.0
@@ -73,6 +79,9 @@ class Link:
         self._their_cluster_id = ""
         """The cluster id of the last frame that was received."""
         self._lock = asyncio.Lock()
+        self._work: asyncio.Task[Any] | None = None
+        """The latest handshake or exchange, which may outlast its request."""
+        self._grace_end_s = 0.0
         self._connection: ControlConnection | None = None
         self._voters = Voters(0, ())
         self._used_s = 0.0
@@ -87,21 +96,23 @@ class Link:
 
         With `on_progress`, each part of a long response calls it, and restarts the timeout.
         """
-        limit = asyncio.timeout(timeout_ms / 1000)
+        limit, is_waiting = asyncio.timeout(timeout_ms / 1000), True
 
         def note_progress() -> None:
-            if on_progress is not None:
+            if on_progress is not None and is_waiting and not limit.expired():
                 limit.reschedule(asyncio.get_running_loop().time() + timeout_ms / 1000)
                 on_progress()
 
         try:
             async with limit, self._lock:
                 await self._connect()
-                return await self._exchange(request, note_progress)
+                return await self._with_grace(self._exchange(request, note_progress))
         except TimeoutError:
             name = message_type(request)
             message = f"{self} did not answer {name} within {timeout_ms} ms"
             raise NoAnswerInTime(message) from None
+        finally:
+            is_waiting = False
 
     async def get_voters(self, timeout_ms: int) -> Voters:
         """Return the voters that the other node has configured; raises ControllerUnavailable."""
@@ -119,36 +130,58 @@ class Link:
 
     def close(self) -> None:
         """Close the connection at once; a request in flight raises ControllerUnavailable."""
-        if self._connection is not None:
-            self._connection.close()
-            self._connection = None
+        if self._work is not None:
+            self._work.cancel()
+        self._disconnect()
 
     def __str__(self) -> str:
         """Return the name of the other node for messages."""
         return f"the control plane at {format_address(*self._address)}"
 
+    def _disconnect(self) -> None:
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None
+
     async def _connect(self) -> None:
         """Connect to the other node and check it, unless there is a usable connection."""
         loop = asyncio.get_running_loop()
+        if self._work is not None and not self._work.done():
+            await asyncio.wait([self._work])
         if self._connection is not None:
             is_old = loop.time() > self._used_s + MAX_IDLE_S
             if not (self._connection.is_closed or is_old):
                 return
-            self.close()
+            self._disconnect()
         if (wait_s := self._next_attempt_s - loop.time()) > 0:
             await asyncio.sleep(wait_s)
         self._failures += 1
         backoff_s = min(FIRST_BACKOFF_S * 2 ** min(self._failures - 1, 10), LONGEST_BACKOFF_S)
         self._next_attempt_s = loop.time() + backoff_s
+        await self._with_grace(self._open())
+
+    async def _with_grace(self, coroutine: Coroutine[Any, Any, Message]) -> Message:
+        """Run a handshake or an exchange, and let it continue if the caller is cancelled."""
+        loop = asyncio.get_running_loop()
+        self._grace_end_s = loop.time() + GRACE_S
+        work = self._work = loop.create_task(coroutine)
+        # It may fail when no request waits for it any more. Asyncio would log its exception.
+        work.add_done_callback(lambda _: work.cancelled() or work.exception())
         try:
-            await self._open()
+            await asyncio.wait([work])  # Unlike `await work`, this does not cancel it.
         except asyncio.CancelledError:
-            # The request has timed out, which was pause enough. A backoff would use up the time
-            # that the next request needs for its handshake.
-            self._next_attempt_s = 0.0
+            loop.call_at(self._grace_end_s, self._end_grace, work, self._grace_end_s)
             raise
-        self._failures = 0
-        self._logged_errors.pop(self._address, None)
+        if work.cancelled():
+            raise ControllerUnavailable(f"the connection to {self} was closed")
+        return work.result()
+
+    def _end_grace(self, work: asyncio.Task[Any], end_s: float) -> None:
+        """Cancel the work, unless it has begun another round trip since `end_s` was set."""
+        if self._grace_end_s == end_s:
+            work.cancel()
+        elif not work.done():
+            work.get_loop().call_at(self._grace_end_s, self._end_grace, work, self._grace_end_s)
 
     async def _open(self) -> None:
         try:
@@ -161,11 +194,13 @@ class Link:
                 await self._authenticate(self._secret, channel_binding(self._connection.tls))
             self._check_voters(await self._exchange(WhoVotes()))
         except WrongPeer as error:
-            self.close()
+            self._disconnect()
             if str(error) != self._logged_errors.get(self._address):
                 log.error("%s", error)
             self._logged_errors[self._address] = str(error)
             raise
+        self._failures = 0
+        self._logged_errors.pop(self._address, None)
 
     async def _authenticate(self, secret: ClusterSecret, binding: bytes) -> None:
         """Prove to the other node that this one knows the cluster secret, and check its proof."""
@@ -200,6 +235,7 @@ class Link:
     async def _exchange(self, request: Any, on_progress: Callable[[], None] | None = None) -> Any:
         if self._connection is None:
             raise ControllerUnavailable(f"the connection to {self} was closed")
+        self._grace_end_s = asyncio.get_running_loop().time() + GRACE_S
         try:
             exchange = self._connection.exchange(
                 request, self._cluster_id(), RESPONSES, on_progress
@@ -220,7 +256,7 @@ class Link:
     def _check_cluster_id(self, response: Any) -> None:
         own, theirs = self._cluster_id(), self._their_cluster_id
         if own and theirs and own != theirs and not isinstance(response, Refused):
-            self.close()
+            self._disconnect()
             raise ForeignCluster(theirs, str(self))
 
 

@@ -258,10 +258,13 @@ class Peers:
             name = format_address(*address)
             try:
                 response = await self._note_error(name, self._get_voters(link, name, timeout_ms))
+            except NoAnswerInTime:
+                continue  # Its handshake may be complete by the next call.
             except ControllerUnavailable:
-                continue
-            finally:
                 link.close()
+                continue
+            for each in self._join_links:
+                each.close()
             if self._config.node_id in (each.voter_id for each in response.voters):
                 raise CannotJoinCluster(
                     f"node {self._config.node_id} is a voter of the cluster at {name}: start it "
@@ -305,7 +308,7 @@ class Peers:
 
     def close(self) -> None:
         """Close all connections to other nodes."""
-        for link in self._links.values():
+        for link in (*self._links.values(), *self._join_links):
             link.close()
 
     async def _note_error(self, name: str, request: Awaitable[Result]) -> Result:

@@ -2,20 +2,22 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from random import Random
 from typing import Any
-from unittest.mock import Mock, patch
+from unittest.mock import patch
 
 import pytest
 
 from minikafka.broker.raft.link import (
     FIRST_BACKOFF_S,
+    GRACE_S,
     LONGEST_BACKOFF_S,
     MAX_IDLE_S,
     ControllerUnavailable,
     ForeignCluster,
     Link,
+    NoAnswerInTime,
 )
 from minikafka.broker.raft.messages import (
     EpochAndOffset,
@@ -128,17 +130,16 @@ async def test_an_invalid_response_closes_the_connection(sent: bytes, sentence: 
 
 
 async def test_a_late_response_is_not_taken_for_the_next_one() -> None:
-    async def late(question: Any, writer: asyncio.StreamWriter) -> None:
-        del question, writer  # It never comes.
-
-    async with linked(done) as (link, far):
-        assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
-        far.answer = late
-        with pytest.raises(ControllerUnavailable, match="CreateOffsetsTopic"):
-            await link.send_request(CreateOffsetsTopic(), 20)
+    async def silent(question: Any, writer: asyncio.StreamWriter) -> None:
+        del question, writer
         far.answer = done
+
+    async with linked(silent) as (link, far):
+        await link.get_voters(DEADLINE_MS)
+        with pytest.raises(NoAnswerInTime, match="CreateOffsetsTopic"):
+            await link.send_request(CreateOffsetsTopic(), 20)
+        far.writers[0].write(encode(Done(4), "c"))
         assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
-        assert far.connected == 2
 
 
 async def test_a_node_of_another_cluster_gets_no_requests(caplog: pytest.LogCaptureFixture) -> None:
@@ -249,13 +250,79 @@ def test_the_names_of_all_voters_are_looked_up_before_an_election_needs_them() -
     assert run_simulated(test()) == ["127.0.0.2"]
 
 
-def test_no_backoff_follows_an_attempt_that_has_timed_out() -> None:
+class SlowNode:
+    """A connector and its connection, for simulated time; each round trip takes `round_trip_s`."""
+
+    def __init__(self, round_trip_s: float) -> None:
+        self.round_trip_s = round_trip_s
+        self.attempts = 0
+        self.is_closed = True
+        self.link = Link(self, ("h", 2), lambda: "c", lambda _: None, None, Random(1))
+
+    async def connect_control(self, *_: object) -> "SlowNode":
+        self.attempts += 1
+        await asyncio.sleep(self.round_trip_s)
+        self.is_closed = False
+        return self
+
+    async def exchange(self, request: Any, *_: object) -> tuple[str, Any]:
+        try:
+            await asyncio.sleep(self.round_trip_s)
+        except asyncio.CancelledError:
+            self.close()
+            raise
+        return "c", VOTERS if isinstance(request, WhoVotes) else Done(5)
+
+    def close(self) -> None:
+        self.is_closed = True
+
+
+@pytest.mark.parametrize("round_trip_s", [0.3, 0.9 * GRACE_S])
+def test_requests_that_time_out_keep_the_connection_to_a_slow_node(round_trip_s: float) -> None:
     async def test() -> None:
-        connector = Mock(connect_control=Mock(side_effect=lambda *_: asyncio.Event().wait()))
-        link = Link(connector, ("h", 2), lambda: "c", lambda _: None, None, Random(1))
-        for _ in range(10):
-            with pytest.raises(ControllerUnavailable):
-                await link.send_request(CreateOffsetsTopic(), 100)
-        assert connector.connect_control.call_count == 10
+        node = SlowNode(round_trip_s)
+        for _ in range(20):
+            with suppress(NoAnswerInTime):
+                await node.link.send_request(CreateOffsetsTopic(), 500)
+        assert await node.link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
+        assert node.attempts == 1
+
+    run_simulated(test())
+
+
+@pytest.mark.parametrize("was_connected", [False, True])
+def test_a_silent_connection_is_replaced_after_the_grace(was_connected: bool) -> None:
+    async def test() -> None:
+        node = SlowNode(0)
+        if was_connected:
+            await node.link.get_voters(500)
+        node.round_trip_s = 3600
+        with pytest.raises(NoAnswerInTime, match="within 500 ms"):
+            await node.link.send_request(CreateOffsetsTopic(), 500)
+        node.round_trip_s = 0
+        assert await node.link.send_request(CreateOffsetsTopic(), GRACE_S * 1000) == Done(5)
+        assert node.attempts == 2
+
+    run_simulated(test())
+
+
+def test_closing_a_link_ends_its_handshake() -> None:
+    async def test() -> None:
+        node = SlowNode(1)
+        asyncio.get_running_loop().call_later(0.5, node.link.close)
+        with pytest.raises(ControllerUnavailable, match="was closed"):
+            await node.link.get_voters(DEADLINE_MS)
+        await asyncio.sleep(10)
+        assert node.is_closed
+
+    run_simulated(test())
+
+
+def test_a_node_joins_through_a_slow_node() -> None:
+    async def test() -> None:
+        node = SlowNode(0.9 * GRACE_S)
+        peers = Peers(QuorumConfig(4, join=(("h", 2),), connector=node), lambda: "", Random(1))
+        await asyncio.wait_for(peers.wait_for_voters(), 60)
+        assert (sorted(peers.voters), node.attempts, node.is_closed) == ([1, 2], 1, True)
 
     run_simulated(test())
