@@ -515,6 +515,21 @@ def test_each_alert_has_one_row_and_each_row_one_remedy():
     assert sorted(named) == sorted(alerts)
 
 
+def test_each_alert_names_its_subject_and_its_remedy_without_adding_labels():
+    page = (ROOT / "docs/troubleshooting.md").read_text().replace("](#", "](troubleshooting.md#")
+    for rule in (ROOT / "docs/alerts.yml").read_text().split("- alert: ")[1:]:
+        name = rule.split()[0]
+        query, annotations = rule.split("annotations:")
+        remedy = re.search(rf"`{name}`.*\]\((.+)\)", page)[1]
+        assert f"runbook: docs/{remedy}\n" in annotations
+        assert "labels:" not in rule
+        used = {*re.findall(r"\$labels\.(\w+)", re.search("summary: .+", annotations)[0])}
+        if grouped := re.search(r"by \((.+?)\)", query):
+            assert used == {*grouped[1].split(", ")}, name
+        else:
+            assert used == (set() if "sum(" in query else {"instance"}), name
+
+
 def test_each_page_is_in_the_index_or_in_one_of_its_three_lists():
     lists = "docs/README.md", "docs/reference.md", "docs/internals.md", "CONTRIBUTING.md"
     text = "".join((ROOT / name).read_text() for name in lists)
