@@ -95,16 +95,22 @@ class SecurityDirectory:
         if os.path.exists(self.authority_key) and (defect or self._has_current_key()):
             self._issue(self.keystore, [*hosts, *further_hosts])
             return
-        step = (
-            f"run `minikafka certificate {' '.join(hosts)}` on the machine with the authority's "
-            "key, and copy the new files"
-        )
+        step = self.advice(hosts)
         if defect:
             raise ConfigError(f"{self.keystore} {defect}: {step}")
         if (found := self.validity(self.keystore)) and self._is_due(found):
             dates = found.start.date(), found.end.date(), self._now().date()
             message = "%s is valid from %s to %s, and today is %s: correct the clock, or %s"
             log.warning(message, self.keystore, *dates, step)
+
+    def advice(self, hosts: Collection[str]) -> str:
+        """Say how this node gets its files from the cluster's authority."""
+        # Without --authority, the command could create a second one, which no other node trusts.
+        return (
+            f"run `minikafka certificate {' '.join(hosts)} --authority AUTHORITY --to DIR`, and "
+            f"copy the files in DIR to {self.path}. AUTHORITY is the directory with the cluster's "
+            "ca.key; only for a new cluster, choose a new directory"
+        )
 
     def equip(
         self, other: "SecurityDirectory", hosts: Collection[str], *, renew: bool = False

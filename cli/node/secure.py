@@ -68,8 +68,7 @@ class SecuredNode:
         if not files.is_complete and (config.join or len(config.voter_addresses) > 1):
             raise ConfigError(
                 f"all nodes of a cluster need the same authority, but {files.authority} is "
-                f"missing: create the files of each node with `minikafka certificate "
-                f"{' '.join(_public_hosts(config))} --to DIR`, and copy DIR to {files.path}"
+                f"missing: {files.advice(_public_hosts(config))}"
             )
         try:
             refuse_kafka_directory(data_dir)

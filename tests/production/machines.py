@@ -29,8 +29,9 @@ from ..support.postgres import Postgres
 from ..support.waiting import DEADLINE_S, block_until
 from . import programs
 
-PAGE, OPERATIONS, UPGRADING = (
-    (ROOT / f"docs/{name}.md").read_text() for name in ("production", "operations", "upgrading")
+PAGE, OPERATIONS, UPGRADING, TROUBLESHOOTING = (
+    (ROOT / f"docs/{name}.md").read_text()
+    for name in ("production", "operations", "upgrading", "troubleshooting")
 )
 BLOCK = re.compile(r"(<!-- on each machine -->\n)?```\w+\n(?:# (/\S+)\n)?(.*?)```", re.DOTALL)
 """Groups: whether it is for each machine; the file, or nothing for commands; the text."""
@@ -152,9 +153,10 @@ class Machines:
     def column(self, query: str) -> list[str]:
         return self.run(f"psql shop -Atc '{query}'").split()
 
-    def kill(self, unit: str) -> None:
-        pid_file = self.first / f"{unit}.pid"
+    def kill(self, unit: str, root: Path | None = None) -> None:
+        pid_file = (root or self.first) / f"{unit}.pid"
         os.kill(int(pid_file.read_text()), signal.SIGKILL)
+        block_until(lambda: not programs.is_running(pid_file))
         pid_file.unlink()
 
     def jobs(self, file: str) -> list[str]:

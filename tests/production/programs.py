@@ -88,6 +88,8 @@ def main(machine: Path, arguments: list[str]) -> None:
             os.execvp("sh", ["sh", "-c", " ".join(command).replace(str(machine), str(other))])
         case ["systemctl", "enable", "--now", unit]:
             start(machine, unit)
+        case ["systemctl", "disable", "--now", unit]:
+            stop(machine, unit)
         case ["systemctl", "start" | "stop" | "restart" as verb, *units]:
             for unit in units:
                 if verb != "start":

@@ -87,7 +87,7 @@ def test_another_node_gets_no_key_of_the_authority(files, tmp_path: Path, caplog
     shake_hands(other, files.authority, "10.0.0.2")
     with pytest.raises(ssl.SSLCertVerificationError):
         shake_hands(other, files.authority, "kafka.test")
-    with pytest.raises(ConfigError, match=r"minikafka certificate 10\.0\.0\.3"):
+    with pytest.raises(ConfigError, match=r"minikafka certificate 10\.0\.0\.3 --authority "):
         other.certify(["10.0.0.3"])
     SecurityDirectory(other.path, Later(700)).certify(["10.0.0.2"])
     assert [record.levelname for record in caplog.records] == ["WARNING"]

@@ -104,6 +104,15 @@ def test_a_certificate_needs_a_host(minikafka: Command, tmp_path: Path, monkeypa
     assert not list(tmp_path.iterdir())
 
 
+def test_the_advice_for_an_empty_disk_keeps_the_authority(minikafka, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    minikafka("certificate", "a.example", "--authority", "AUTHORITY", "--to", "first")
+    with pytest.raises(ConfigError) as refused:
+        secured(tmp_path / "empty", join="127.0.0.1:1")
+    assert minikafka(*str(refused.value).split("`")[1].split()[1:]).status == 0
+    assert Path("DIR/ca.pem").read_bytes() == Path("first/ca.pem").read_bytes()
+
+
 def test_certificate_finds_the_authority_and_says_what_it_did(minikafka, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("node.toml").write_text('data.dir = "data"')
