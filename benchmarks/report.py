@@ -1,12 +1,15 @@
 """The results of a suite as a Markdown table, and the place of that table in a page."""
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from statistics import median
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 Values: TypeAlias = dict[str, list[float]]
 """The values of all rounds, by target."""
+MACHINE_MARKER: Final = "<!-- machine -->\n"
+"""The line of a page after which it names the machine of its tables."""
 
 
 @dataclass(slots=True)
@@ -16,6 +19,10 @@ class Table:
     suite: str
     targets: list[str]
     caption: str = ""
+    """The date, and the versions of the programs."""
+    machine: str = ""
+    compared_with: str | None = None
+    """See `Suite.compared_with`."""
     cases: dict[str, dict[str, Values]] = field(default_factory=dict[str, dict[str, Values]])
     """By case and figure, in the order of their first values."""
     failures: list[str] = field(default_factory=list[str])
@@ -30,7 +37,34 @@ class Table:
 
     def markdown(self) -> str:
         """Return the medians, the ratios of the first target to each other one, and the caption."""
-        first, *others = self.targets
+        return self._markdown(self.targets[1:])
+
+    def written_into(self, page: str) -> str:
+        """Return a page with this table between its markers; raises ValueError without them.
+
+        The table has only one ratio there. The page names this table's machine once, and the
+        captions of tables from other machines name theirs.
+        """
+        others = [self.compared_with] if self.compared_with else self.targets[1:2]
+        before, _, after = _split(page, marker(self.suite))
+        page = f"{before}\n{self._markdown(others)}\n\n{after}"
+
+        before, previous, after = _split(page, MACHINE_MARKER)
+        page = f"{before}{self._machine_note}\n{after}"
+        # A caption without a machine has meant the previous one.
+        page = re.sub(
+            r"<sub>(?!.* Machine: )(.*)</sub>",
+            lambda caption: f"<sub>{caption[1]} {previous.strip()}</sub>",
+            page,
+        )
+        return page.replace(f" {self._machine_note}</sub>", "</sub>")
+
+    @property
+    def _machine_note(self) -> str:
+        return f"Machine: {self.machine}."
+
+    def _markdown(self, others: Sequence[str]) -> str:
+        first = self.targets[0]
         head = ["", "", *self.targets, *(f"÷ {other}" for other in others)]
         lines = [_line(head), "|---|---|" + "---:|" * (len(head) - 2)]
         for case, figures in self.cases.items():
@@ -39,15 +73,7 @@ class Table:
                 cells = [format_number(medians.get(target)) for target in self.targets]
                 cells += [_ratio(medians.get(first), medians.get(other)) for other in others]
                 lines.append(_line(["" if index else case, name, *cells]))
-        return "\n".join([*lines, "", f"<sub>{self.caption}</sub>"])
-
-    def written_into(self, page: str) -> str:
-        """Return a page with this table between its markers; raises ValueError without them."""
-        start = marker(self.suite)
-        found = re.search(f"{re.escape(start)}(.*?)<!-- end -->", page, re.DOTALL)
-        if found is None:
-            raise ValueError(f"the page has no marker {start.strip()}")
-        return f"{page[: found.start(1)]}\n{self.markdown()}\n\n{page[found.end(1) :]}"
+        return "\n".join([*lines, "", f"<sub>{self.caption} {self._machine_note}</sub>"])
 
 
 def marker(suite: str) -> str:
@@ -60,6 +86,14 @@ def format_number(value: float | None) -> str:
     if value is None:
         return ""
     return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
+
+
+def _split(page: str, start: str) -> tuple[str, str, str]:
+    """Return the page up to and including a marker, the marked part, and the rest."""
+    found = re.search(f"{re.escape(start)}(.*?)<!-- end -->", page, re.DOTALL)
+    if found is None:
+        raise ValueError(f"the page has no marker {start.strip()}")
+    return page[: found.start(1)], found[1], page[found.end(1) :]
 
 
 def _ratio(value: float | None, other: float | None) -> str:

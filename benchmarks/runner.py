@@ -62,7 +62,7 @@ def run(suites: Iterable[Suite], effort: Effort) -> Generator[Table]:
     try:
         for suite in suites:
             load, began_s = machine.ForeignLoad(), time.monotonic()
-            table = Table(suite.name, [])
+            table = Table(suite.name, [], compared_with=suite.compared_with)
             _start_targets(suite, effort, clusters, table)
             if effort.warms_up and suite.touches_memory:
                 machine.touch_memory()
@@ -98,7 +98,8 @@ def _start_targets(suite: Suite, effort: Effort, clusters: list[Cluster], table:
             versions.append(version)
     clusters.sort(key=lambda cluster: suite.targets.index(cluster.target))
     programs = dict.fromkeys(filter(None, [*versions, *map(installed, suite.packages)]))
-    table.caption = f"{date.today()}. {', '.join([machine.describe(), *programs])}."
+    table.caption = f"{date.today()}. {', '.join(programs)}."
+    table.machine = machine.describe()
 
 
 def _started(cluster: Cluster, suite: Suite, effort: Effort) -> Cluster:

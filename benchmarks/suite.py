@@ -64,6 +64,8 @@ class Suite:
     """Runs once on each new cluster, in place of the warm-up of a JVM; it needs its own `setup`."""
     touches_memory: bool = True
     """Whether `machine.touch_memory` runs first. That makes writes faster, but not steadier."""
+    compared_with: str | None = None
+    """The name of the one target whose ratio docs/performance.md shows; by default the second."""
 
 
 def percentiles(values: Sequence[float], unit: str) -> Figures:

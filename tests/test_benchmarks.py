@@ -18,6 +18,8 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks 
 
 A, B = Target("A", None), Target("B", None)
 COLD = Effort(warms_up=False)
+MACHINE = "<!-- machine -->\nMachine: laptop.\n<!-- end -->\n"
+EMPTY_PAGE = f"{MACHINE}<!-- measured: suite -->\n<!-- end -->\n"
 
 
 def logging_case(log: list[str], **options) -> Case:
@@ -98,20 +100,56 @@ def test_suites_rows_and_targets_are_selected(names, rows, expected):
 
 
 def test_a_table_has_medians_and_ratios_and_replaces_only_its_own_part_of_a_page():
-    table = Table("suite", ["A", "B"], "machine")
+    table = Table("suite", ["A", "B"], "versions", "laptop")
     for value in (9_000, 1_000, 1_500):
         table.add("case", "A", {"MB/s": value, "ms": 0.12345})
     table.add("case", "B", {"MB/s": 600})
     page = "<!-- measured: suite -->\n{}<!-- end -->\n<!-- measured: other -->\nold\n<!-- end -->\n"
+    page = MACHINE + page
     assert table.written_into(page.format("old\n")) == page.format(
         "\n| | | A | B | ÷ B |\n"
         "|---|---|---:|---:|---:|\n"
         "| case | MB/s | 1,500 | 600 | 2.50 |\n"
         "| | ms | 0.123 | | |\n"
-        "\n<sub>machine</sub>\n\n"
+        "\n<sub>versions</sub>\n\n"
     )
     with pytest.raises(ValueError, match="suite"):
         table.written_into("no marker")
+
+
+@pytest.mark.parametrize(("compared_with", "ratio"), [(None, "2.00"), ("C", "3.00")])
+def test_the_page_has_one_ratio_and_the_terminal_all(compared_with, ratio):
+    table = Table("suite", ["A", "B", "C"], compared_with=compared_with)
+    for target, value in (("A", 6), ("B", 3), ("C", 2)):
+        table.add("case", target, {"ms": value})
+    assert f"| 6 | 3 | 2 | {ratio} |\n" in table.written_into(EMPTY_PAGE)
+    assert "| 6 | 3 | 2 | 2.00 | 3.00 |\n" in table.markdown()
+
+
+def test_a_table_names_its_machine_only_while_the_page_names_another():
+    page = f"{EMPTY_PAGE}<!-- measured: other -->\n<sub>Old.</sub>\n<!-- end -->\n"
+    for machine in ("desktop", "server"):
+        page = Table("suite", ["A"], "New.", machine).written_into(page)
+        assert page.startswith(MACHINE.replace("laptop", machine))
+        assert re.findall("<sub>(.*)</sub>", page) == ["New.", "Old. Machine: laptop."]
+    page = Table("other", ["A"], "New.", "server").written_into(page)
+    assert re.findall("Machine: .*", page) == ["Machine: server."]
+
+
+def test_a_table_gets_the_machine_and_the_ratio_of_its_suite():
+    (table,) = runner.run([Suite("suite", [A, B], [], compared_with="B")], COLD)
+    assert (table.machine, table.compared_with) == (runner.machine.describe(), "B")
+
+
+def test_each_table_of_the_page_has_the_columns_that_its_suite_writes():
+    page = written = command.PAGE.read_text("utf-8")
+    for suite in command._with_table():
+        targets = [target.name for target in suite.targets]
+        assert suite.compared_with in (None, *targets[1:])
+        table = Table(suite.name, targets, compared_with=suite.compared_with)
+        written = table.written_into(written)
+    heads = re.compile(r"<!-- measured: .*\n\n.*")
+    assert heads.findall(written) == heads.findall(page)
 
 
 @pytest.fixture
@@ -141,7 +179,7 @@ def test_both_clients_and_the_burst_get_a_column_for_a_baseline():
 
 def test_the_page_gets_no_column_for_a_baseline(tmp_path, monkeypatch):
     monkeypatch.setattr(command, "PAGE", tmp_path / "page.md")
-    command.PAGE.write_text("<!-- measured: suite -->\n<!-- end -->\n")
+    command.PAGE.write_text(EMPTY_PAGE)
     command._write(Table("suite", ["A", "baseline", "B", "baseline.sync"]))
     assert "| | | A | B | ÷ B |\n" in command.PAGE.read_text("utf-8")
 

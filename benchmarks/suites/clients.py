@@ -63,4 +63,5 @@ SUITE: Final = Suite(
             "classic group of three": partial(_fresh_topic, clients.rebalance, 0, 0),
         }.items()
     ],
+    compared_with="aiokafka",
 )

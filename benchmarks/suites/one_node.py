@@ -69,6 +69,7 @@ THROUGHPUT: Final = Suite(
         CONSUME,
     ],
     packages=["confluent-kafka"],
+    compared_with="Kafka",
 )
 LATENCY: Final = Suite(
     "latency",
@@ -78,6 +79,7 @@ LATENCY: Final = Suite(
         Case("one record, acks=all", partial(latency, "all")),
     ],
     packages=["confluent-kafka"],
+    compared_with="Kafka",
 )
 TRANSACTIONS: Final = Suite(
     "transactions",

@@ -63,4 +63,5 @@ SUITE: Final = Suite(
     ],
     packages=["confluent-kafka"],
     touches_memory=False,
+    compared_with="Kafka",
 )

@@ -242,6 +242,7 @@ SUITE: Final = Suite(
         Case(f"{BACKLOG:,} jobs wait (one round)", _backlog, warm_up_s=None, without=ON_REDIS),
     ],
     touches_memory=False,
+    compared_with="Dramatiq",
 )
 QUIET: Final = Suite(
     "quiet-queues",
@@ -256,4 +257,5 @@ QUIET: Final = Suite(
         ),
     ],
     touches_memory=False,
+    compared_with="Dramatiq",
 )
