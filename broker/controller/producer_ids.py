@@ -2,6 +2,7 @@
 
 The active controller reserves blocks of ids for the brokers, and each broker gives the ids of its
 block to producers. No id is ever given twice; those left in a block at a restart are skipped.
+A broker of a cluster keeps spare ids, so that producers can start while there is no controller.
 
 After a restore, the metadata lacks the latest blocks, whose producers may still run. If a new
 producer got one of their ids, the records of one would be dropped as duplicates of the other's. So
@@ -10,6 +11,7 @@ ahead.
 """
 
 import asyncio
+from collections.abc import Callable
 
 from ...protocol.control import Refused, ReservedProducerIds, ReserveProducerIds
 from ...protocol.errors import ErrorCode
@@ -23,7 +25,9 @@ PRODUCER_IDS_PER_BLOCK = 1000
 MAX_SKIPPED_IDS = 1 << 32
 """A block meets a given lost one in one of two million cases. The ids stay below 2^53, which
 JavaScript counts exactly, for four million blocks."""
+MIN_SPARE_IDS = PRODUCER_IDS_PER_BLOCK // 2
 TIMEOUT_MS = 5000
+RETRY_S = 0.5
 
 
 class ProducerIds:
@@ -35,23 +39,45 @@ class ProducerIds:
         self._next: int = 0
         self._end: int = 0
         self._lock = asyncio.Lock()
+        self._was_taken = asyncio.Event()
 
     async def take(self) -> int | ErrorCode:
         """Return an unused producer id, or the error that prevented the reservation of more."""
+        if self._next == self._end:
+            broker = self._controller.image.brokers.get(self._broker_id)
+            if broker is None:
+                return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+            if error := await self._refill(1, broker.epoch):
+                return error
+        self._next += 1
+        self._was_taken.set()
+        return self._next - 1
+
+    async def keep_spare(self, broker_epoch: Callable[[], int]) -> None:
+        """Reserve ids before they are needed; runs until it is cancelled.
+
+        `broker_epoch` returns the epoch of this broker's registration. The metadata has it only
+        later, and the first ids should be here by the time that the broker serves clients.
+        """
+        while True:
+            self._was_taken.clear()
+            if await self._refill(MIN_SPARE_IDS, broker_epoch()):
+                await asyncio.sleep(RETRY_S)
+            else:
+                await self._was_taken.wait()
+
+    async def _refill(self, min_count: int, broker_epoch: int) -> ErrorCode:
+        """Replace the block with a new one, if it has fewer than `min_count` ids left."""
         async with self._lock:  # Requests that arrive during a reservation share the new block.
-            if self._next == self._end:
-                block = await self._reserve()
+            if self._end - self._next < min_count:
+                block = await self._reserve(broker_epoch)
                 if isinstance(block, ErrorCode):
                     return block
                 self._next, self._end = block.first, block.first + block.count
-            self._next += 1
-            return self._next - 1
+            return ErrorCode.NONE
 
-    async def _reserve(self) -> ReservedProducerIds | ErrorCode:
-        broker = self._controller.image.brokers.get(self._broker_id)
-        if broker is None:
-            return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-        request = ReserveProducerIds(self._broker_id, broker.epoch)
+    async def _reserve(self, broker_epoch: int) -> ReservedProducerIds | ErrorCode:
+        request = ReserveProducerIds(self._broker_id, broker_epoch)
         try:
             response: ReservedProducerIds | Refused = await self._controller.request_decision(
                 request, TIMEOUT_MS

@@ -7,6 +7,7 @@ from minikafka.broker.controller.producer_ids import PRODUCER_IDS_PER_BLOCK, Pro
 from minikafka.protocol.errors import ErrorCode
 
 from ...support.controllers import controller_of
+from ...support.waiting import until
 from ..in_process import as_after_kill
 from ..replica.unreliable_files import FULL, UnreliableFiles
 from .members import Cluster, Member
@@ -77,3 +78,18 @@ async def test_no_id_is_given_twice_in_any_run(tmp_path: Path) -> None:
         given += await asyncio.gather(*(ids.take() for _ in range(1500)))
         await cluster.controller.close()
     assert len(set(given)) == 3000
+
+
+async def test_spare_ids_are_renewed_in_time_and_need_no_controller(tmp_path: Path) -> None:
+    cluster = await Cluster.begin(tmp_path)
+    member = Member(cluster)
+    ids = ProducerIds(member, 1)
+    keeping = asyncio.create_task(ids.keep_spare(lambda: cluster.image.brokers[1].epoch))
+    given: list[int | ErrorCode] = []
+    for _ in range(3):
+        await until(lambda: ids._end - ids._next == PRODUCER_IDS_PER_BLOCK)
+        member.is_cut = True
+        given += [await ids.take() for _ in range(600)]
+        member.is_cut = False
+    keeping.cancel()
+    assert len(set(given)) == 1800
