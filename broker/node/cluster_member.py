@@ -3,6 +3,7 @@
     BrokerSession          registers this broker and sends heartbeats, with a pause if the disk is
                            too full for new metadata. Each response gives the node a lease; when it
                            ends, `ReplicaManager` stops leading partitions
+    LeaseExtension         extends that lease while the followers still fetch
     ReplicaFetcher         fetches the partitions that this node follows
     IsrChanges             asks the controller for the ISRs that the leaders on this node propose
     LeaderlessPartitions   reports the ends of the logs that have no leader
@@ -39,6 +40,7 @@ from ..config.broker import BrokerConfig
 from ..controller.brokers import leads_partitions
 from ..controller.controller import Controller, ControllerUnavailable
 from ..controller.features import ANNOUNCED_FEATURES, FORMAT_WITH_VOTER_CHANGES
+from ..controller.producer_ids import ProducerIds
 from ..metadata.live_config import LiveConfig
 from ..metadata.records import BrokerRegistered, BrokerState
 from ..peers.addresses import peer_address
@@ -53,6 +55,7 @@ from ..runtime.tasks import guarded, start_task
 from .cluster_clock import ClusterClock
 from .faulty_replicas import FaultyReplicas
 from .leaderless import LeaderlessPartitions
+from .lease_extension import LeaseExtension
 from .replica_host import ReplicaHost
 
 INCARNATION_BYTES = 16
@@ -111,7 +114,7 @@ class BrokerSession:
         self.is_paused = False
         """Whether to send no heartbeats, so that the controller fences this broker."""
         self._on_lease = on_lease
-        """Called when the controller has extended this broker's lease."""
+        """Called when the controller has renewed this broker's lease."""
         self._is_answered = False
         """Whether the controller has responded to the last request."""
         self._last_response_s = 0.0
@@ -229,7 +232,7 @@ class BrokerSession:
                 await self._is_leaving.wait()
 
     async def _send_heartbeat(self) -> None:
-        """Send one heartbeat; extend the lease, or register again if the controller asks for it."""
+        """Send one heartbeat; renew the lease, or register again if the controller asks for it."""
         sent_s = asyncio.get_running_loop().time()
         applied = self._controller.committed_offset - 1
         broker_id = self._registration.broker_id
@@ -292,12 +295,14 @@ class ClusterMember:
         random: Random,
         loop: asyncio.AbstractEventLoop,
         connector: Connector,
+        producer_ids: ProducerIds,
         *,
         on_replaced: Callable[[BrokerIdTaken], None],
     ) -> None:
         self._on_replaced = on_replaced
         self._live = live
         self._connector = connector
+        self._producer_ids = producer_ids
         self._config = live.config
         self._controller = controller
         self._replicas = replicas
@@ -310,7 +315,7 @@ class ClusterMember:
         self._changes: IsrChanges | None = None
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._delay_log: asyncio.Task[None] | None = None
-        self._reporting: list[asyncio.Task[None]] = []
+        self._tasks: list[asyncio.Task[None]] = []
 
     @property
     def broker_epoch(self) -> int:
@@ -444,7 +449,11 @@ class ClusterMember:
         faulty = FaultyReplicas(
             config.node_id, lambda: session.epoch, self._controller, replicas, self._replica_host
         )
-        self._reporting = [
+        extension = LeaseExtension(config, self._controller, replicas, self._loop, self._connector)
+        replicas.extension_end_ms = extension.end_ms
+        self._tasks = [
+            start_task(extension.watch_for_successor(), "watching for a successor"),
+            start_task(self._producer_ids.keep_spare(lambda: session.epoch), "reserving ids"),
             start_task(leaderless.run(), "reporting log ends"),
             start_task(faulty.run(), "reporting faulty replicas"),
         ]
@@ -462,8 +471,8 @@ class ClusterMember:
     async def stop(self) -> None:
         """Stop the heartbeats, the replication and all timers."""
         self._delay_log = await _cancelled(self._delay_log)
-        while self._reporting:
-            await _cancelled(self._reporting.pop())
+        while self._tasks:
+            await _cancelled(self._tasks.pop())
         for timer in self._timers.values():
             timer.cancel()
         for part in (self._fetcher, self._changes, self._session):

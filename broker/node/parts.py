@@ -480,6 +480,7 @@ class Parts:
             self._node.random,
             self._loop,
             self.connector,
+            self._producer_ids,
             on_replaced=self._node.fail,
         )
         self.controller.request_handlers[Forward] = lambda question, _: answer_forwarded(

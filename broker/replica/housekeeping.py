@@ -216,8 +216,8 @@ class Housekeeping:
             self._replicas.start_moved(partition)
 
     def _expired_segments(self, partition: Partition) -> list[Segment]:
-        self._replicas.check_lease()
-        return expired_segments(partition, self._clock) if partition.is_leader else []
+        may_delete = partition.is_leader and self._replicas.has_lease
+        return expired_segments(partition, self._clock) if may_delete else []
 
     async def _delete_below_start(self, expired: _Expired, partition: Partition) -> None:
         while has_segment_below_start(partition):

@@ -9,8 +9,8 @@
 After each of the last three, high watermarks may have moved. The manager then notifies the watchers
 of these partitions, and finishes the requests in the purgatory whose condition is met.
 
-In a cluster, a node leads partitions only while it has a lease, which the controller extends with
-each heartbeat (`lead_until`).
+In a cluster, a node leads partitions only while it has a lease, which the controller renews with
+each heartbeat (`lead_until`). Without a controller, its followers can extend it: see `lease.py`.
 """
 
 import asyncio
@@ -133,11 +133,17 @@ class ReplicaManager:
         """Whether a partition has more than MAX_UNFLUSHED_BYTES, so that appends must wait."""
         self.is_suspended = False
         """Whether this node has stopped leading partitions because it has no lease."""
+        self.lease_extended = asyncio.Event()
+        """Set while this node leads only because its followers extend its lease."""
+        self.extension_end_ms: Callable[[], float] = lambda: -inf
+        """Returns the monotonic time until which they do."""
         self.follower_sessions = FollowerSessions()
         self.flush_times = Durations()
         self.former_counters = PartitionCounters()
         """The totals of partitions that this node no longer has."""
         self._lease_end_s = inf  # A node without a cluster needs no lease.
+        self._lead_end_s = inf
+        """The end of the lease, or of its extension."""
         self._lease_timer: asyncio.TimerHandle | None = None
         self._refusals = RefusalLog(loop.time)
         self._early_batches = deque[tuple[Hashable, BatchHeader, int]](maxlen=MAX_EARLY_BATCHES)
@@ -419,50 +425,77 @@ class ReplicaManager:
     def lead_until(self, lease_end_ms: int) -> None:
         """Allow this node to lead partitions until `lease_end_ms` (monotonic time).
 
-        The controller extends this lease with each heartbeat. When it expires, the node stops
-        serving as leader. 0 means that the controller has fenced the broker, which stops at once.
+        The controller renews this lease with each heartbeat. When it expires, the node stops
+        serving as leader, unless its followers extend it. 0 means that the controller has fenced
+        the broker, which stops at once.
         """
         lease_end_s = lease_end_ms / 1000
         if lease_end_s == self._lease_end_s:
             return
         self._lease_end_s = lease_end_s
-        if self._lease_timer is not None:
-            self._lease_timer.cancel()
-            self._lease_timer = None
         if lease_end_ms == 0:
             if not self.is_suspended:
                 self.suspend(is_suspended=True)
-            return
-        if self._loop.time() >= lease_end_s:
-            self._end_lease()
-            return
-        self._lease_timer = self._loop.call_at(
-            lease_end_s, guarded(self._end_lease, "ending the lease")
-        )
-        if self.is_suspended:
-            self.suspend(is_suspended=False)
+        elif self._loop.time() >= lease_end_s:
+            self._extend_or_end_lease()
+        else:
+            self.lease_extended.clear()
+            self._set_lead_end(lease_end_s)
+            if self.is_suspended:
+                self.suspend(is_suspended=False)
+
+    @property
+    def has_lease(self) -> bool:
+        """Whether the controller's own lease is valid, so that this node's metadata is recent."""
+        return not self.is_suspended and self._loop.time() < self._lease_end_s
 
     def check_lease(self) -> None:
-        """Stop leading partitions if the lease has ended.
+        """Stop leading partitions if the lease has ended, and the followers do not extend it.
 
         The timer is not enough: a process that was paused reads its sockets before its timers run.
         """
-        if self._loop.time() >= self._lease_end_s:
+        if self._loop.time() >= self._lead_end_s:
+            self._extend_or_end_lease()
+
+    def end_extension(self) -> None:
+        """Stop leading partitions, unless the controller has renewed the lease."""
+        if self.lease_extended.is_set():
             self._end_lease()
 
+    def _set_lead_end(self, end_s: float) -> None:
+        if self._lease_timer is not None:
+            self._lease_timer.cancel()
+        self._lead_end_s = end_s
+        self._lease_timer = self._loop.call_at(
+            end_s, guarded(self._extend_or_end_lease, "ending the lease")
+        )
+
+    def _extend_or_end_lease(self) -> None:
+        # Fetches never end a suspension: they may have been sent long ago.
+        if self.is_suspended:
+            return
+        end_s = self.extension_end_ms() / 1000
+        if self._loop.time() >= end_s:
+            self._end_lease()
+            return
+        self._set_lead_end(end_s)
+        if not self.lease_extended.is_set():
+            self.lease_extended.set()
+            log.info("no controller answers; this broker keeps leading while its followers fetch")
+
     def _end_lease(self) -> None:
-        if not self.is_suspended:
-            log.warning(
-                "this broker stops leading %d partitions, because it has exchanged no "
-                "heartbeats with the controller for too long; it leads them again after the next "
-                "one, unless they have new leaders by then",
-                sum(each.is_leader for each in self.partitions.values()),
-            )
-            self.suspend(is_suspended=True)
+        log.warning(
+            "this broker stops leading %d partitions, because it has exchanged no "
+            "heartbeats with the controller for too long; it leads them again after the next "
+            "one, unless they have new leaders by then",
+            sum(each.is_leader for each in self.partitions.values()),
+        )
+        self.suspend(is_suspended=True)
 
     def suspend(self, is_suspended: bool) -> None:
         """Stop leading partitions, or lead them again if `is_suspended` is false."""
         self.is_suspended = is_suspended
+        self.lease_extended.clear()
         for partition in list(self.partitions.values()):
             partition.suspend(is_suspended)
             self.changed_role(partition)

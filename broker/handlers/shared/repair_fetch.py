@@ -45,8 +45,8 @@ def _read(topic_id: bytes, asked: FetchRequestPartition, context: Context) -> Ba
     partition = replicas.find(*name)
     if partition is None or partition.topic_id != topic_id:
         return ErrorCode.REPLICA_NOT_AVAILABLE
-    replicas.check_lease()
-    standing = LOADED if partition.refuse_as_leader(asked.current_leader_epoch) else LEADER
+    leads = replicas.has_lease and not partition.refuse_as_leader(asked.current_leader_epoch)
+    standing = LEADER if leads else LOADED
     offsets = partition.high_watermark, partition.compacted_offset
     found = read_batches(partition.log, *wanted, standing, *offsets)
     if partition.start_check.claimed_start is None:

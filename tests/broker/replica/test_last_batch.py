@@ -100,8 +100,9 @@ def test_a_last_batch_that_the_leader_has_compacted_stays_only_in_an_eligible_re
     assert world.values(2) == {0: b"a", 1: b"b", 2: b"c"}
 
 
+@pytest.mark.parametrize("is_suspended", [True, False], ids=["suspended", "extended"])
 def test_a_follower_without_a_lease_pauses_before_it_asks_for_a_compacted_batch_again(
-    world: World,
+    world: World, is_suspended: bool
 ) -> None:
     """The leader answers such a fetch at once, so both nodes would be busy without the pause."""
     world.produce(1, b"b", b"c")
@@ -109,11 +110,12 @@ def test_a_follower_without_a_lease_pauses_before_it_asks_for_a_compacted_batch_
     restart(world, 2)
     elect(world, 1, epoch=0)
     follower, files = world.partition(2), world.brokers[2].replicas.files
-    follower.suspend(is_suspended=True)
+    follower.suspend(is_suspended)
     question = world.ask(2)
     answer = world.answer(question)
     answer.records = _HEADER.pack(*read_header(answer.records)._replace(record_count=1))
-    assert not apply_response(follower, answer, files, WALL_MS, 2, question.asked.to_verify)
+    last = question.asked.to_verify
+    assert not apply_response(follower, answer, files, WALL_MS, 2, last, has_lease=False)
     assert world.ask(2) == question
 
 

@@ -1,0 +1,113 @@
+"""Keeps a broker leading while no controller answers, by the rules in `replica/lease.py`.
+
+A follower that learns of a new leader simply stops fetching. To the old leader, that looks like a
+slow follower or a broken connection, so it would serve for another session timeout. During an
+extension, it therefore keeps asking its in-sync followers for their metadata, and stops as soon as
+one of them knows a successor. A broker with a valid lease sends no such requests.
+"""
+
+import asyncio
+import logging
+from collections.abc import Iterator
+from functools import partial
+
+from ...protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
+from ...transport.connector import Connector
+from ..config.addresses import peer_listener
+from ..config.broker import BrokerConfig
+from ..controller.controller import Controller
+from ..peers.addresses import peer_address
+from ..peers.brokers import COORDINATION, Brokers
+from ..replica import lease
+from ..replica.manager import ReplicaManager
+from ..replica.partition import Partition
+
+ASK_INTERVAL_S = 0.2
+MAX_ASKED_TOPICS = 100
+
+log = logging.getLogger("minikafka.node")
+
+
+class LeaseExtension:
+    """Tells `ReplicaManager` how long the followers extend its lease, and when to stop early."""
+
+    def __init__(
+        self,
+        config: BrokerConfig,
+        controller: Controller,
+        replicas: ReplicaManager,
+        loop: asyncio.AbstractEventLoop,
+        connector: Connector,
+    ) -> None:
+        self._config = config
+        self._controller = controller
+        self._replicas = replicas
+        brokers = controller.image.brokers
+        self._brokers = Brokers(
+            config.node_id,
+            lambda each: peer_address(each, brokers, config.routes, peer_listener(config)),
+            loop,
+            connector,
+            COORDINATION._replace(
+                client_id="broker-{node_id}-lease",
+                on_failure=partial(log.debug, "cannot ask broker %d for its metadata: %s"),
+            ),
+            brokers,
+        )
+        self._asked: set[int] = set()
+        """The followers whose responses are outstanding."""
+
+    def end_ms(self) -> float:
+        """Return the monotonic time until which the fetches so far let this broker lead."""
+        sessions = self._replicas.follower_sessions.by_follower
+        return lease.extended_until_ms(
+            self._config.node_id,
+            {follower for follower, _ in self._in_sync_followers()},
+            self._controller.quorum.voters,
+            {follower: each.requested_ms for follower, each in sessions.items()},
+            self._config.broker_session_timeout_ms,
+        )
+
+    async def watch_for_successor(self) -> None:
+        """Ask the followers whenever the lease is extended; runs until it is cancelled."""
+        try:
+            while True:
+                await self._replicas.lease_extended.wait()
+                for follower in {each for each, _ in self._in_sync_followers()} - self._asked:
+                    self._ask(follower)
+                await asyncio.sleep(ASK_INTERVAL_S)
+        finally:
+            await self._brokers.stop()
+
+    def _in_sync_followers(self) -> Iterator[tuple[int, Partition]]:
+        for partition in self._replicas.partitions.values():
+            if partition.in_sync is not None:
+                for follower in partition.in_sync.maximal_isr - {self._config.node_id}:
+                    yield follower, partition
+
+    def _ask(self, follower: int) -> None:
+        """Request the list of brokers, and the topics that the follower has stopped fetching."""
+        session = self._replicas.follower_sessions.by_follower.get(follower)
+        fetched = {each.partition for each in session.partitions.values()} if session else ()
+        missing = [
+            partition
+            for each, partition in self._in_sync_followers()
+            if each == follower and partition not in fetched
+        ]
+        names = sorted({each.topic for each in missing})[:MAX_ASKED_TOPICS]
+        request = MetadataRequest(
+            topics=[MetadataRequestTopic(name=name) for name in names],
+            allow_auto_topic_creation=False,
+        )
+        self._asked.add(follower)
+        answered = partial(self._answered, follower, missing)
+        self._brokers.send(follower, request, MetadataResponse, answered, lambda: True)
+
+    def _answered(
+        self, follower: int, missing: list[Partition], response: MetadataResponse | None
+    ) -> None:
+        self._asked.remove(follower)
+        led = (each for each in missing if each.is_leader)
+        epochs = {(each.topic_id, each.index): each.leader_epoch for each in led}
+        if response is not None and lease.shows_successor(response, self._config.node_id, epochs):
+            self._replicas.end_extension()
