@@ -112,6 +112,15 @@ def start_nodes(commands: list[str], clone: Path) -> list[Terminal]:
     return terminals
 
 
+def check_editable_install(clone: Path) -> None:
+    """Editors and type checkers search only Python's path, and run no import hook."""
+    python = [clone / ".venv/bin/python", "-P"]
+    search = "import importlib.machinery as m; print(m.PathFinder.find_spec('minikafka').origin)"
+    found = subprocess.check_output([*python, "-c", search], text=True)
+    assert Path(found.strip()).samefile(clone / "__init__.py"), found
+    assert b"minikafka" in subprocess.check_output([*python, "-m", "minikafka", "--version"])
+
+
 def follow(text: str, directory: Path) -> None:
     """Run every block of the README."""
     subprocess.run(["git", "clone", "--quiet", ROOT, directory / "minikafka"], check=True)
@@ -123,6 +132,7 @@ def follow(text: str, directory: Path) -> None:
     assert screen, "the first block has no output"
     output = first.run(f"{{ {screen[1]}}} < /dev/null")
     assert output.endswith(screen[2]), output
+    check_editable_install(directory / "minikafka")
     first.run('make burst ARGS="--rate 500 --seconds 1"')
     for kind, block in BLOCK.findall(text, screen.end()):
         if NODE.match(block):
