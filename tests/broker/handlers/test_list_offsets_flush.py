@@ -7,11 +7,17 @@ import pytest
 
 from minikafka.broker.handlers import list_offsets
 from minikafka.broker.log.files import Files
+from minikafka.protocol.api.list_offsets import (
+    ListOffsetsRequest,
+    ListOffsetsRequestPartition,
+    ListOffsetsRequestTopic,
+)
 
 from ...support.parts import parts_of
 from ...support.waiting import DEADLINE_MS, DEADLINE_S, until
 from ..in_process import batch_of, serving
-from .test_list_offsets import EARLIEST, LATEST, MAX, found
+
+LATEST, EARLIEST, MAX = -1, -2, -3
 
 
 class HeldFlushes(Files):
@@ -40,7 +46,10 @@ async def node(tmp_path, files, monkeypatch):
 
 
 async def offset(node, timestamp):
-    return (await asyncio.wait_for(found(node, timestamp), DEADLINE_S))[0]
+    wanted = ListOffsetsRequestPartition(partition_index=0, timestamp=timestamp)
+    topics = [ListOffsetsRequestTopic(name="orders", partitions=[wanted])]
+    answer = await asyncio.wait_for(node.call(ListOffsetsRequest(topics=topics), 11), DEADLINE_S)
+    return answer.topics[0].partitions[0].offset
 
 
 @pytest.mark.parametrize(("timestamp", "expected"), [(LATEST, 1), (MAX, 0), (0, 0)])
