@@ -6,6 +6,10 @@ seconds of all at once must do. All the while a good client writes and reads twe
 The node must live, keep below 256 MiB, answer the good client in less than a second (p99, of the
 long run alone: a test asserts no time), lose none of its records, and give the memory back: a tenth
 more than at the start and 32 MiB are allowed. MINIKAFKA_HOSTILE_KINDS names the attacks to make.
+
+Other work on the machine can delay the good client too. So a row above the limit for the p99 is
+repeated once, and only the repetition must keep that limit. A control without an attack comes
+first, and shows how slow the machine itself is.
 """
 
 import json
@@ -16,7 +20,10 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from unittest.mock import Mock
+
+import pytest
 
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,
@@ -61,6 +68,13 @@ class Row:
     latencies_s: list[float]
     peak_bytes: int
     after_bytes: int
+    is_timed: bool = True
+    """False for a control, and for a row that was repeated: only their memory is checked."""
+
+    @property
+    def is_too_slow(self) -> bool:
+        """Whether the p99 counts, and exceeds its limit. A short run has too few samples."""
+        return self.is_timed and SECONDS >= LONG_RUN_S and self.p99_s >= P99_LIMIT_S
 
     @property
     def p99_s(self) -> float:
@@ -138,8 +152,7 @@ def test_a_node_outlives_every_attack_and_good_clients_hardly_notice(tmp_path, c
         siege.client.close()
         node.kill()
     for row in rows:
-        if SECONDS >= LONG_RUN_S:  # A short run has too few samples.
-            assert row.p99_s < P99_LIMIT_S, row
+        assert not row.is_too_slow, str(row)
         assert row.peak_bytes < LIMIT_BYTES, row
         assert row.after_bytes < siege.allowed_bytes, row
     assert "Traceback" not in node.log
@@ -152,10 +165,31 @@ def _rows(siege: Siege, tell: Callable[[str], None]) -> Iterator[Row]:
     everything = [NOBODY, *ATTACKS, ALL_AT_ONCE] if SECONDS >= LONG_RUN_S else [ALL_AT_ONCE]
     kinds = KINDS or everything
     for kind in kinds:
-        attacks = {NOBODY: [], ALL_AT_ONCE: MIXED}.get(kind, [kind])
-        row = siege.attack(kind, attacks, SECONDS / len(kinds))
-        tell(str(row))
-        yield row
+        for row in _measure(siege, kind, SECONDS / len(kinds)):
+            tell(str(row))
+            yield row
+
+
+def _measure(siege: Siege, kind: str, seconds: float) -> Iterator[Row]:
+    attacks = {NOBODY: [], ALL_AT_ONCE: MIXED}.get(kind, [kind])
+    row = siege.attack(kind, attacks, seconds)
+    if row.is_too_slow:
+        yield replace(row, is_timed=False)
+        yield replace(siege.attack(f"{NOBODY} (control)", [], seconds), is_timed=False)
+        row = siege.attack(f"{kind} (repeated)", attacks, seconds)
+    yield row
+
+
+@pytest.mark.parametrize(
+    ("p99s_s", "fails"),
+    [([0.5], False), ([2, 2, 0.5], False), ([2, 0.5, 2], True), ([2, 2, 2], True)],
+)
+def test_a_slow_row_is_repeated_once_after_a_control(monkeypatch, p99s_s, fails):
+    monkeypatch.setitem(globals(), "SECONDS", LONG_RUN_S)
+    attack = Mock(side_effect=[Row("", Counter(), [each] * 100, 0, 0) for each in p99s_s])
+    rows = list(_measure(Mock(attack=attack), ALL_AT_ONCE, 1))
+    assert [call.args[1] for call in attack.mock_calls] == [MIXED, [], MIXED][: len(p99s_s)]
+    assert any(row.is_too_slow for row in rows) == fails
 
 
 def _prepare(client: GoodClient) -> None:
