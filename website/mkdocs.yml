@@ -77,6 +77,7 @@ nav:
       - How it works:
           - Contents: internals.md
           - The protocol: protocol.md
+          - Differences in the protocol: protocol-differences.md
           - The log: log.md
           - Replication: replication.md
           - Consumer groups: groups.md

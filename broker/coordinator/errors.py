@@ -1,7 +1,7 @@
 """The errors that a client gets if its coordinator is loading, has moved or cannot write. PURE.
 
 Clients are written against what Kafka sends, and many give up after any other error, even a
-retriable one. So the errors are Kafka's; docs/not-implemented.md lists the exceptions.
+retriable one. So the errors are Kafka's; docs/protocol-differences.md lists the exceptions.
 
     the coordinator                                 the error
     is loading                                      COORDINATOR_LOAD_IN_PROGRESS

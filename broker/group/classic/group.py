@@ -28,7 +28,7 @@ strategy) that all members support.
 
 The rules are those of Kafka's classic protocol (KIP-62, KIP-134, KIP-345, KIP-394, KIP-559,
 KIP-814), which eager and cooperative members share: subscriptions and assignments are opaque bytes
-to the broker. The main differences from Kafka are these (docs/not-implemented.md has more):
+to the broker. The main differences from Kafka are these (docs/protocol-differences.md has more):
 
 - A static member that restarts with other topics causes a rebalance. Kafka ignores the change.
 - If the new id of a static member cannot be saved, the group rebalances. Kafka restores the old id.

@@ -1,7 +1,7 @@
 """The error of each request while its coordinator is loading, has moved or cannot write.
 
 The errors are those of Apache Kafka 4.4. A star marks an error that differs on purpose; see
-docs/not-implemented.md.
+docs/protocol-differences.md.
 """
 
 import asyncio
