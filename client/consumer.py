@@ -286,9 +286,6 @@ class Consumer(Client[ConsumerSession]):
         settings = self._feed.adapt(self._settings)
         self._running = ConsumerSession(network, self._subscription, settings)
         try:
-            positions = self._running.fetcher.positions
-            positions.on_skipped = self._feed.on_expired
-            positions.expects_deletions = self._feed.expects_deletions
             await self._running.start(self._selection, self._listeners())
         except BaseException:
             await self._stop(commits=False)

@@ -2,7 +2,8 @@
 
 session           a running consumer: connects the other parts, and follows its group's assignment
 subscription      the partitions that it reads, and their fetched records
-positions         where reading starts: at the committed offset, or as `auto_offset_reset` says
+start             the rule for where reading starts
+positions         collects the facts for that rule, and looks up offsets
 first_assignment  remembers end offsets and seeks from before a member has partitions
 unread            remembers added partitions, in which "latest" starts at the beginning
 fetcher           fetches ahead from all brokers; resets the position after OFFSET_OUT_OF_RANGE

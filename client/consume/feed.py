@@ -53,6 +53,12 @@ class PartitionFeed(Feed):
 
     def adapt(self, settings: SessionSettings) -> SessionSettings:
         """Return the settings with which the consumer starts."""
+        positions = replace(
+            settings.fetcher.positions,
+            on_skipped=self.on_expired,
+            expects_deletions=self.expects_deletions,
+        )
+        settings = replace(settings, fetcher=replace(settings.fetcher, positions=positions))
         if not self.is_handed_over:
             return settings
         member = replace(
@@ -158,7 +164,7 @@ class PartitionFeed(Feed):
     def keep_start(self, partition: TopicPartition, start: OffsetAndMetadata) -> None:
         """Start at this offset if the partition returns while the group has none for it."""
         if (state := self._subscription.partitions.get(partition)) is not None:
-            self._require_running().fetcher.positions.starts[partition] = state.topic_id, start
+            self._require_running().fetcher.positions.keep_start(state, start)
 
     def start_of(self, partition: TopicPartition) -> OffsetAndMetadata | None:
         """Return the commit at which reading has started; None after a seek."""

@@ -13,7 +13,10 @@ partition after a week would otherwise read that week's records again.
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple
 
+from ...protocol.api.list_offsets import EARLIEST_TIMESTAMP as EARLIEST
+from ...protocol.primitives import ZERO_UUID
 from ...protocol.topic_partition import TopicPartition
+from ..record import OffsetAndMetadata
 
 HANDOVER_MS: Final = 30_000
 """How long after an empty assignment the next one still counts as the first.
@@ -27,6 +30,12 @@ class LogEnd(NamedTuple):
     topic_id: bytes
     offset: int
     leader_epoch: int
+
+    def start_in(self, topic_id: bytes) -> OffsetAndMetadata | int:
+        """Return this offset; EARLIEST if the topic was created again since."""
+        if self.topic_id == topic_id or ZERO_UUID in (self.topic_id, topic_id):
+            return OffsetAndMetadata(self.offset, leader_epoch=self.leader_epoch)
+        return EARLIEST
 
 
 class Start(NamedTuple):

@@ -1,23 +1,20 @@
 """Finds where a consumer starts in each partition.
 
-    wants_committed ──OffsetFetch──> committed? ──yes──> position
-                                         └─no──> reset_to ──ListOffsets──> position
-                                                    └─ None: NoOffset, the user has to seek
+    wants_committed ──OffsetFetch──> choose_start ──an offset──> position
+                                         ├─a time──> reset_to ──ListOffsets──> position
+                                         └─None────> NoOffset, the user has to seek
 
-That is the offset committed by its group, or else the offset for the time that auto_offset_reset
-gives. Lookups run in the background whenever a partition has no position. They are repeated after
+Lookups run in the background whenever a partition has no position. They are repeated after
 retriable errors, and when the consumer has raised that a permission is missing. The partitions keep
-any other error until the user seeks. For the first partitions of a member, see `first_assignment`,
-and for added ones `unread`.
+any other error until the user seeks.
 
 A topic that is deleted and created again has another id. Its partitions are then `replaced`: none
-is fetched until `restart`, which looks their positions up again. All records of the new topic are
-later than the old position, so "latest" starts at its beginning.
+is fetched until `restart`, which looks their positions up again.
 """
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Container, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
@@ -35,7 +32,8 @@ from ..network.metadata import MAX_BACKOFF_MS
 from ..network.network import Network
 from ..network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
 from ..record import OffsetAndMetadata
-from .first_assignment import FirstAssignment, LogEnd, Start
+from .first_assignment import FirstAssignment, LogEnd
+from .start import Facts, choose_start
 from .subscription import PartitionState, Subscription
 from .truncation import leader_epoch
 from .unread import UnreadPartitions
@@ -64,6 +62,10 @@ class PositionSettings:
     None if a partition without a committed offset is an error.
     """
     isolation_level: int
+    on_skipped: Callable[[int], None] | None = None
+    """Gets the number of offsets that a partition has skipped, because they were deleted."""
+    expects_deletions: bool = False
+    """Whether deleted records are of no interest, so that skipping them is not reported."""
 
 
 class Positions:
@@ -81,20 +83,13 @@ class Positions:
 
         `on_update` is called after positions or errors were set.
         """
-        self.member: ConsumerMember | None = None
-        """The member whose epoch the coordinator checks before it returns offsets (KIP-848)."""
         self.replaced: set[PartitionState] = set()
         """The partitions whose positions belong to an earlier topic with the same name."""
-        self.starts: dict[TopicPartition, tuple[bytes, OffsetAndMetadata]] = {}
-        """Topic id and offset to use once in place of auto_offset_reset."""
         self.first_assignment = FirstAssignment()
         self.unread = UnreadPartitions()
-        self.on_found: Callable[[], None] | None = None
-        """Is called after each lookup in the background."""
-        self.on_skipped: Callable[[int], None] | None = None
-        """Gets the number of offsets that a partition has skipped, because they were deleted."""
-        self.expects_deletions = False
-        """Whether deleted records are of no interest, so that skipping them is not reported."""
+        self._member: ConsumerMember | None = None
+        self._on_found: Callable[[], None] = lambda: None
+        self._worker_starts: dict[TopicPartition, tuple[bytes, OffsetAndMetadata]] = {}
         self._network = network
         self._subscription = subscription
         self._coordinator = coordinator
@@ -107,6 +102,19 @@ class Positions:
     def starts_at_end(self) -> bool:
         """Whether auto_offset_reset is "latest"."""
         return self._settings.reset_to is not None and self._settings.reset_to() == LATEST
+
+    def join(self, member: ConsumerMember | None, on_found: Callable[[], None]) -> None:
+        """Send the epoch of `member` with each lookup (KIP-848), and then call `on_found`."""
+        self._member, self._on_found = member, on_found
+
+    def unsubscribe(self) -> None:
+        """Forget what was noted about the subscribed topics."""
+        self.first_assignment = FirstAssignment()
+        self.unread.keep_only(())
+
+    def keep_start(self, state: PartitionState, start: OffsetAndMetadata) -> None:
+        """Note a worker's start, for the next time that the partition is assigned."""
+        self._worker_starts[state.name] = state.topic_id, start
 
     async def note_ends(self, names: Iterable[TopicPartition]) -> None:
         """Look up the end offsets for the first assignment, for at most LEADER_WAIT_MS."""
@@ -138,14 +146,17 @@ class Positions:
         self._uncommitted = [each for each in states if each.position is None]
         return [each for each in states if each.position is not None]
 
-    def begin(self, new: list[PartitionState]) -> None:
-        """Schedule the lookups for newly assigned partitions."""
+    def begin(self, new: Iterable[PartitionState], read_topics: Container[str] = ()) -> None:
+        """Schedule the lookups for newly assigned partitions.
+
+        `read_topics` are those that a consumer without a group was already reading.
+        """
         self.check_topics()
         for state in new:
             if self._coordinator is not None:
                 state.wants_committed = True
             else:
-                self._start_without_commit(state)
+                self._start(state, is_added=state.name.topic in read_topics)
 
     def check_topics(self) -> None:
         """Update `replaced`; call this after each change of the metadata."""
@@ -178,15 +189,6 @@ class Positions:
         self._subscription.interrupt()
         self.begin(states)
         self._on_update()
-
-    def _start_without_commit(self, state: PartitionState) -> None:
-        self.reset(state)
-        if not self._subscription.is_successor(state):
-            return
-        if self._coordinator is None and self._network.metadata.partition(*state.name) is None:
-            state.set_position(0)  # The new topic has fewer partitions, so far.
-        elif state.reset_to == LATEST:
-            state.reset(EARLIEST)
 
     def out_of_range(self, state: PartitionState) -> None:
         """Apply auto_offset_reset to a partition whose log lacks the position."""
@@ -236,7 +238,7 @@ class Positions:
             each = (state, state.seeks)
             if state.retry_at_ms > now_ms or each in self._in_progress or state in self.replaced:
                 continue
-            if self.member is not None and self.member.owns_other(state.name, state.topic_id):
+            if self._member is not None and self._member.owns_other(state.name, state.topic_id):
                 # The coordinator may give the partition of the new topic to another member.
                 state.retry_at_ms = now_ms + MAX_BACKOFF_MS
                 self._network.request_refresh()
@@ -309,34 +311,16 @@ class Positions:
             raise KafkaError.of(ErrorCode.UNKNOWN_TOPIC_ID)
         # Stable for both isolation levels: an open transaction may be about to commit a new one.
         found = await fetch_committed(
-            self._coordinator, names, timeout_ms, require_stable=True, member=self.member
+            self._coordinator, names, timeout_ms, require_stable=True, member=self._member
         )
-        self._start_at_committed([state for state, seeks in asked if state.seeks == seeks], found)
-
-    def _start_at_committed(
-        self, states: list[PartitionState], found: Mapping[TopicPartition, OffsetAndMetadata]
-    ) -> None:
-        not_moved: list[str] = []
-        reset_to = self._settings.reset_to
-        is_moving = reset_to is not None and reset_to() != EARLIEST
-        for state in states:
-            committed, first = found.get(state.name), self.first_assignment.take(state.name)
-            topic_id, start = self.starts.pop(state.name, (None, OffsetAndMetadata(0)))
-            state.may_be_new = committed is None or committed.offset == 0
-            if committed is None and is_moving:
-                state.has_moving_start = first.seek_time is None
-                self._uncommitted.append(state)
-            if committed is not None:
-                state.set_position(committed.offset, committed.leader_epoch)
-                state.committed, state.start = committed.offset, committed
-                if first.seek_time is not None:
-                    not_moved.append(str(state))
-            elif topic_id == state.topic_id:
-                state.set_position(start.offset, start.leader_epoch)
-                state.start = start
-            else:
-                self._start_as_noted(state, first)
-        if not_moved:
+        started = {
+            str(state): self._start(state, found.get(state.name))
+            for state, seeks in asked
+            if state.seeks == seeks
+        }
+        if not_moved := [
+            name for name, each in started.items() if each.committed and each.seek_time
+        ]:
             log.warning(
                 "the seek before the first read does not apply to %s, where the group continues at "
                 "its committed offsets: seek in a listener's on_partitions_assigned, use another "
@@ -344,21 +328,53 @@ class Positions:
                 ", ".join(not_moved),
             )
 
-    def _start_as_noted(self, state: PartitionState, start: Start) -> None:
-        """Start a partition without a committed offset, as noted before it was assigned."""
-        seek_time, end = start
-        is_added = self.unread.is_added(state.name, self._network.now_ms())
-        if seek_time is None and self.starts_at_end and is_added:
-            seek_time = EARLIEST
-        if end is not None and seek_time != EARLIEST:
-            if end.topic_id == state.topic_id or ZERO_UUID in (end.topic_id, state.topic_id):
-                state.set_position(end.offset, end.leader_epoch, end.leader_epoch)
-            else:
-                state.reset(EARLIEST)  # The topic was created again, so all its records are new.
-        elif seek_time is not None:
-            state.reset(seek_time)
+    def _start(
+        self,
+        state: PartitionState,
+        committed: OffsetAndMetadata | None = None,
+        *,
+        is_added: bool = False,
+    ) -> Facts:
+        """Collect the facts about a partition, start it where the rule says, and return them."""
+        first = self.first_assignment.take(state.name)
+        topic_id, worker_start = self._worker_starts.pop(state.name, (None, None))
+        facts = Facts(
+            reset_to=self._settings.reset_to() if self._settings.reset_to else None,
+            committed=committed,
+            worker_start=worker_start if topic_id == state.topic_id else None,
+            seek_time=first.seek_time,
+            noted_end=first.end.start_in(state.topic_id) if first.end else None,
+            is_new=self.unread.is_added(state.name, self._network.now_ms()),
+            is_recreated=self._subscription.is_successor(state),
+            is_added_without_group=is_added,
+        )
+        self._move_to_start(state, facts)
+        state.may_be_new = committed is None or committed.offset == 0
+        if committed is not None:
+            state.committed = committed.offset
+        elif self._coordinator is not None and facts.reset_to not in (None, EARLIEST):
+            state.has_moving_start = first.seek_time is None
+            self._uncommitted.append(state)
+        return facts
+
+    def _move_to_start(self, state: PartitionState, facts: Facts) -> None:
+        start = choose_start(facts)
+        is_gone = facts.is_recreated and self._network.metadata.partition(*state.name) is None
+        if is_gone and self._coordinator is None:
+            state.set_position(
+                0
+            )  # The new topic has fewer partitions, so there is no leader to ask.
+        elif start is None:
+            self.reset(state)
+        elif isinstance(start, int):
+            state.reset(start)
+        elif (
+            start is facts.noted_end
+        ):  # It is from the leader, so it needs no check for truncation.
+            state.set_position(start.offset, start.leader_epoch, start.leader_epoch)
         else:
-            self._start_without_commit(state)
+            state.set_position(start.offset, start.leader_epoch)
+            state.start = start
 
     async def _find_by_time(self, asked: list[_Asked], leader_wait_ms: int | None = None) -> None:
         """Set positions to the offsets for the times in `reset_to`.
@@ -387,14 +403,14 @@ class Positions:
         if position <= missing:
             text = "%s has no offset %d: continuing at %d, according to auto_offset_reset"
             log.warning(text, state, missing, position)
-        elif not self.expects_deletions:
+        elif not self._settings.expects_deletions:
             log.warning(
                 "%s: up to %d records are skipped, because offset %d was deleted before it was "
                 "read; unless it was purged, raise the topic's retention.ms or retention.bytes",
                 *(state, position - missing, missing),
             )
-            if self.on_skipped is not None:
-                self.on_skipped(position - missing)
+            if self._settings.on_skipped is not None:
+                self._settings.on_skipped(position - missing)
 
     async def _list_offsets(
         self, times: Mapping[TopicPartition, int], leader_wait_ms: int | None
@@ -425,8 +441,7 @@ class Positions:
         self._in_progress.difference_update(asked)
         if (error := task_error(task, "the consumer cannot look up offsets")) is not None:
             self._fail([state for state, _ in asked], error)
-        if self.on_found is not None:
-            self.on_found()
+        self._on_found()
         self._on_update()
 
     def _fail(self, states: list[PartitionState], error: KafkaError) -> None:

@@ -39,15 +39,14 @@ from ..group.member import BLOCKED_LOOP, Change, MemberSettings
 from ..group.offsets import GroupMetadata, Offsets
 from ..network.network import Network
 from ..network.reactions import METADATA
-from ..network.requests import EARLIEST, LATEST
+from ..network.requests import LATEST
 from .commits import Commits
 from .fetcher import Fetcher, FetcherSettings
-from .first_assignment import HANDOVER_MS, FirstAssignment
+from .first_assignment import HANDOVER_MS
 from .idle_members import LocalMember
 from .positions import LEADER_WAIT_MS
 from .start_commits import StartCommits
 from .subscription import PartitionState, Subscription, TopicSelection
-from .unread import UnreadPartitions
 
 log = logging.getLogger(__name__)
 
@@ -254,8 +253,7 @@ class ConsumerSession:
 
     def _read(self, names: Iterable[TopicPartition]) -> None:
         self._selection = None
-        self.fetcher.positions.first_assignment = FirstAssignment()
-        self.fetcher.positions.unread.keep_only(())
+        self.fetcher.positions.unsubscribe()
         names = list(names)
         self.network.track(name.topic for name in names)
         self._find_positions(self._subscription.assign(names))
@@ -314,11 +312,8 @@ class ConsumerSession:
         if any(name not in read for name in selected):
             topics = {name.topic for name in read}
             new = self._subscription.assign(dict.fromkeys([*read, *selected]))
-            for state in new:
-                if state.name.topic in topics:
-                    # A partition added to a topic that is being read: all its records are new.
-                    state.reset(EARLIEST)
-            self._find_positions(new)
+            self.fetcher.positions.begin(new, topics)
+            self.fetcher.wake()
 
     def _topic_errors(self) -> list[tuple[str, KafkaError]]:
         """Return the subscribed topics that cannot be read because the cluster reports an error."""
@@ -371,13 +366,11 @@ class GroupSession:
         self._starts = StartCommits(
             network, coordinator, subscription, fetcher, commits, timeout_ms
         )
-        limit_ms = math.inf
+        self._new_for_ms = math.inf
         if not settings.commits_starts:
             # Before an added partition is read, the leader has to notice it, and all have to poll.
             notice_ms = network.settings.metadata_max_age_ms
-            limit_ms = notice_ms + settings.member.max_poll_interval_ms + HANDOVER_MS
-        fetcher.positions.unread = UnreadPartitions(limit_ms)
-        fetcher.positions.on_found = self._on_positions_found
+            self._new_for_ms = notice_ms + settings.member.max_poll_interval_ms + HANDOVER_MS
         self._change: Change | None = None
         """The change of the assignment that has begun, until the partitions are assigned."""
         self._changing: asyncio.Task[None] | None = None
@@ -411,7 +404,7 @@ class GroupSession:
         known, unread = self._network.metadata.topics, self._fetcher.positions.unread
         for name in topics:
             if name in known:
-                added = unread.note_topic(known[name], self._network.now_ms())
+                added = unread.note_topic(known[name], self._network.now_ms() + self._new_for_ms)
                 self._starts.commit_added(added, self._offer_added)
 
     def _on_positions_found(self) -> None:
@@ -434,10 +427,11 @@ class GroupSession:
     def _new_member(self) -> ClassicMember | ConsumerMember:
         settings = self._settings
         if settings.protocol == "classic":
+            self._fetcher.positions.join(None, self._on_positions_found)
             return ClassicMember(settings.member, settings.assignors)
         uuid = settings.random.randbytes(16)
         member = ConsumerMember(settings.member, uuid, settings.remote_assignor)
-        self._fetcher.positions.member = member
+        self._fetcher.positions.join(member, self._on_positions_found)
         return member
 
     async def poll(self, deadline_ms: int | None) -> bool:

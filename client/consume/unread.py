@@ -18,9 +18,8 @@ from ..network.metadata import TopicInfo
 class UnreadPartitions:
     """What one member knows about the partitions of its topics, whoever owns them."""
 
-    def __init__(self, limit_ms: float = math.inf) -> None:
-        """`limit_ms` is the time for which a partition counts as added."""
-        self._limit_ms = limit_ms
+    def __init__(self) -> None:
+        """Begin without topics."""
         self._topics: dict[str, TopicInfo] = {}
         self._added_until_ms: dict[TopicPartition, float] = {}
 
@@ -29,8 +28,8 @@ class UnreadPartitions:
         self._topics = {name: each for name, each in self._topics.items() if name in topics}
         self.forget([name for name in self._added_until_ms if name.topic not in topics])
 
-    def note_topic(self, topic: TopicInfo, now_ms: int) -> list[TopicPartition]:
-        """Note the metadata of a subscribed topic; return the partitions that it has gained."""
+    def note_topic(self, topic: TopicInfo, until_ms: float) -> list[TopicPartition]:
+        """Return the partitions that a topic has gained; they count as added until `until_ms`."""
         known = self._topics.get(topic.name)
         if known is None or known.id != topic.id:
             self._topics[topic.name] = topic
@@ -39,7 +38,7 @@ class UnreadPartitions:
         added = [TopicPartition(topic.name, index) for index in indexes]
         if added:  # A broker that lags may report fewer partitions than before.
             self._topics[topic.name] = topic
-            self._added_until_ms |= dict.fromkeys(added, now_ms + self._limit_ms)
+            self._added_until_ms |= dict.fromkeys(added, until_ms)
         return added
 
     def is_added(self, name: TopicPartition, now_ms: int) -> bool:

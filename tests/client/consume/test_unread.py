@@ -14,10 +14,10 @@ def topic(count: int, topic_id: bytes = b"id") -> TopicInfo:
     return TopicInfo.of("t", topic_id, False, partitions)
 
 
-def grown(*limit_ms: int) -> UnreadPartitions:
-    unread = UnreadPartitions(*limit_ms)
+def grown(until_ms: float = float("inf")) -> UnreadPartitions:
+    unread = UnreadPartitions()
     assert unread.note_topic(topic(1), 0) == []
-    assert unread.note_topic(topic(2), 100) == [T1]
+    assert unread.note_topic(topic(2), until_ms) == [T1]
     return unread
 
 
@@ -26,7 +26,7 @@ def test_a_partition_is_added_even_before_the_metadata_has_it():
 
 
 def test_a_group_that_may_never_commit_does_not_go_back_later():
-    unread = grown(50)
+    unread = grown(150)
     assert [unread.is_added(T1, now_ms) for now_ms in (149, 150)] == [True, False]
 
 

@@ -1,0 +1,54 @@
+"""The rule that decides where a consumer starts in a partition. PURE."""
+
+from typing import NamedTuple
+
+from ...protocol.api.list_offsets import EARLIEST_TIMESTAMP as EARLIEST
+from ...protocol.api.list_offsets import LATEST_TIMESTAMP as LATEST
+from ..record import OffsetAndMetadata
+
+
+class Facts(NamedTuple):
+    """What is known about a partition without a position; times are as in ListOffsets."""
+
+    reset_to: int | None
+    """The time that auto_offset_reset stands for; None for "none"."""
+    committed: OffsetAndMetadata | None = None
+    worker_start: OffsetAndMetadata | None = None
+    seek_time: int | None = None
+    noted_end: OffsetAndMetadata | int | None = None
+    """See `first_assignment`. It is EARLIEST if the topic was created again since."""
+    is_new: bool = False
+    """See `unread`."""
+    is_recreated: bool = False
+    is_added_without_group: bool = False
+
+
+def choose_start(facts: Facts) -> OffsetAndMetadata | int | None:
+    """Return an offset, a time to look up, or None if the program has to seek.
+
+    The first row that applies decides:
+
+    | if                                                   | the consumer starts at      |
+    |------------------------------------------------------|-----------------------------|
+    | the group has committed an offset                    | that offset                 |
+    | a worker gets back a partition that has no commit    | its previous start          |
+    | `seek_to_beginning()` came before the first read     | the oldest record           |
+    | `seek_to_end()` came before the first read           | the end at that call        |
+    | without a group, the partition was added to a topic  | the oldest record           |
+    | with `"latest"`, the partition is new                | the oldest record           |
+    | with `"latest"`, it is in the first assignment       | the end at `start`          |
+    | with `"latest"`, the topic was created again         | the oldest record           |
+    | none of these                                        | `auto_offset_reset`         |
+    """
+    is_latest = facts.reset_to == LATEST
+    rows = (
+        (facts.committed is not None, facts.committed),
+        (facts.worker_start is not None, facts.worker_start),
+        (facts.seek_time == EARLIEST, EARLIEST),
+        (facts.seek_time == LATEST, facts.noted_end or LATEST),
+        (facts.is_added_without_group, EARLIEST),
+        (is_latest and facts.is_new, EARLIEST),
+        (is_latest and facts.noted_end is not None, facts.noted_end),
+        (is_latest and facts.is_recreated, EARLIEST),
+    )
+    return next((start for applies, start in rows if applies), facts.reset_to)

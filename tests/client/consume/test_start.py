@@ -1,0 +1,45 @@
+"""The rule for a consumer's start, with every combination of the facts."""
+
+from itertools import product
+from pathlib import Path
+
+from minikafka.client.consume.start import Facts, choose_start
+from minikafka.client.network.requests import EARLIEST, LATEST
+from minikafka.client.record import OffsetAndMetadata
+
+AN_HOUR_AGO = 1000
+VALUES = Facts(
+    reset_to=[None, EARLIEST, LATEST, AN_HOUR_AGO],
+    committed=[None, OffsetAndMetadata(0), OffsetAndMetadata(1)],
+    worker_start=[None, OffsetAndMetadata(2)],
+    seek_time=[None, EARLIEST, LATEST],
+    noted_end=[None, OffsetAndMetadata(0), EARLIEST],
+    is_new=[False, True],
+    is_recreated=[False, True],
+    is_added_without_group=[False, True],
+)
+
+
+def expected(facts: Facts):
+    """Apply the facts from the weakest to the strongest."""
+    start = facts.reset_to
+    if start == LATEST:
+        start = facts.noted_end or (EARLIEST if facts.is_recreated else LATEST)
+        if facts.is_new:
+            start = EARLIEST
+    if facts.is_added_without_group:
+        start = EARLIEST
+    start = {None: start, EARLIEST: EARLIEST, LATEST: facts.noted_end or LATEST}[facts.seek_time]
+    return facts.committed or facts.worker_start or start
+
+
+def test_every_combination_of_the_facts():
+    for facts in map(Facts._make, product(*VALUES)):
+        assert choose_start(facts) == expected(facts), facts
+
+
+def test_the_reference_has_the_same_table():
+    reference = Path(__file__).parents[3] / "docs" / "consumer-reference.md"
+    lines = choose_start.__doc__.splitlines()
+    head, _, *rows = (" ".join(line.split()) for line in lines if "|" in line)
+    assert "\n".join([head, "|---|---|", *rows, "\n"]) in reference.read_text(encoding="utf-8")
