@@ -4,12 +4,17 @@ The system waits 5 s for a dead name server before it asks the next one. That is
 waits for a connection. So each name has one look-up at a time, which outlasts its callers.
 
     fresh        the answer of a look-up that has just ended
-    remembered   the previous answer, if the look-up is late or no name server responds (RFC 8767)
+    remembered   the previous answer, if the look-up is late or fails (RFC 8767)
 
 A remembered address may belong to another host by now, so `Connector` checks who answers there.
+
+"No such name" does not prove that a name was removed. glibc reports the error of the last source in
+nsswitch.conf, so with Red Hat's `hosts: files dns myhostname`, dead name servers give this error
+too. The addresses are therefore kept for KEEP_UNKNOWN_S.
 """
 
 import asyncio
+import logging
 import math
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, Final, Self
@@ -22,7 +27,11 @@ LATE_S: Final = 0.25
 FRESH_S: Final = 1.0
 """How long an answer is used without a new look-up, as librdkafka's broker.address.ttl. Otherwise a
 caller that gives up just before each answer would never get one."""
+KEEP_UNKNOWN_S: Final = 3600.0
+"""How long the addresses of a name are used after the first "no such name"."""
 MAX_NAMES: Final = 1000
+
+log = logging.getLogger("minikafka.network")
 
 
 class _Name:
@@ -34,6 +43,9 @@ class _Name:
         """The cluster of the broker at each port."""
         self.look_up: asyncio.Future[list[Any]] | None = None
         self.began_s = self.answered_s = -math.inf
+        self.expires_s = math.inf
+        """When the addresses are forgotten, if the name has been reported as unknown."""
+        self.has_warned = False
 
     def note_outcome(self, look_up: "asyncio.Future[list[Any]]") -> None:
         """Remember the answer of a look-up that has ended."""
@@ -42,8 +54,9 @@ class _Name:
         if (error := look_up.exception()) is None:
             self.addresses = addresses_in(look_up.result())
             self.answered_s = look_up.get_loop().time()
+            self.expires_s, self.has_warned = math.inf, False
         elif not is_temporary(error):
-            self.addresses = []
+            self.expires_s = min(self.expires_s, look_up.get_loop().time() + KEEP_UNKNOWN_S)
 
 
 class Resolver:
@@ -65,7 +78,7 @@ class Resolver:
         return addresses_in(look_up.result())
 
     async def remembered(self, host: str) -> list[str]:
-        """Return the previous addresses of a host if its look-up is late or gets no answer.
+        """Return the previous addresses of a host if its look-up is late or fails.
 
         If the list is empty, call `fresh`.
         """
@@ -74,7 +87,19 @@ class Resolver:
             return []
         look_up = self._look_up(host)
         await asyncio.wait([look_up], timeout=name.began_s + LATE_S - look_up.get_loop().time())
-        return [] if _has_answer(look_up) else name.addresses
+        if _has_answer(look_up):
+            return []
+        if look_up.get_loop().time() >= name.expires_s:
+            name.addresses = []
+        elif name.expires_s < math.inf and not name.has_warned:
+            name.has_warned = True
+            log.warning(
+                "the host name %s no longer resolves; trying its last address (%s) for up to an "
+                "hour. Check the name servers, unless that host was stopped or removed",
+                host,
+                ", ".join(name.addresses),
+            )
+        return name.addresses
 
     def if_moved(self, host: str, addresses: Collection[str], then: Callable[[], object]) -> None:
         """Call `then` if a host has none of these addresses, now or after a new look-up."""
@@ -99,9 +124,8 @@ class Resolver:
     def note_brokers(self, addresses: Iterable[Address], cluster_id: str) -> None:
         """Remember to which cluster the brokers at these addresses belong, and `prepare` them."""
         for host, port in addresses:
-            if is_name(host):
-                self._name(host).cluster_ids[port] = cluster_id
-                self.prepare([host])
+            self._name(host).cluster_ids[port] = cluster_id
+            self.prepare([host])
 
     def cluster_id(self, host: str, port: int) -> str:
         """Return the id that `note_brokers` got for an address; empty if there is none."""

@@ -5,7 +5,7 @@ import copy
 import socket
 import subprocess
 import sys
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -14,10 +14,10 @@ from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.security.node_connector import node_connectors
 from minikafka.hosting.system.names import addresses_in
 from minikafka.transport import resolver as module
-from minikafka.transport.resolver import FRESH_S, LATE_S, Resolver
+from minikafka.transport.resolver import FRESH_S, KEEP_UNKNOWN_S, LATE_S, Resolver
 
 from ..sim.loop import run_simulated
-from ..sim.names import ALL_DEAD_S, ONE_DEAD_S
+from ..sim.names import ONE_DEAD_S
 from .names import resolve_to
 from .secure_front import SecureFront
 
@@ -64,15 +64,29 @@ async def test_a_caller_that_gave_up_gets_the_answer_at_its_next_try(resolver, n
 
 
 @simulated
-async def test_an_address_is_kept_until_a_server_denies_the_name(resolver, names, now_s):
+async def test_an_address_is_kept_while_no_server_answers(resolver, names, now_s):
     names.are_dead = True
-    for _ in range(2):
+    for _ in range(3):
         assert await resolver.remembered("kafka") == OLD
-        await asyncio.sleep(ALL_DEAD_S)
-    names.are_dead, names.addresses = False, {}
-    assert await resolver.remembered("kafka") == []
-    with pytest.raises(socket.gaierror):
-        await resolver.fresh("kafka")
+        await asyncio.sleep(KEEP_UNKNOWN_S)
+
+
+@simulated
+async def test_a_removed_name_is_kept_for_an_hour_with_one_warning(resolver, names, now_s):
+    for names.delay_s in 0.001, ONE_DEAD_S:
+        names.addresses = {}
+        with patch.object(module, "log") as log:
+            for _ in range(3):
+                assert await resolver.remembered("kafka") == OLD
+                await asyncio.sleep(0.34 * KEEP_UNKNOWN_S)
+            assert await resolver.remembered("kafka") == []
+        assert [each.args[1:] for each in log.warning.mock_calls] == [("kafka", *OLD)]
+        with pytest.raises(socket.gaierror) as raised:
+            await resolver.fresh("kafka")
+        assert raised.value.errno == socket.EAI_NONAME
+        names.addresses["kafka"] = OLD  # An answer resets the hour and the warning.
+        assert await resolver.fresh("kafka") == OLD
+        await asyncio.sleep(2 * FRESH_S)
 
 
 @simulated
@@ -178,14 +192,16 @@ async def without_name_servers(monkeypatch, front, cluster_id, mechanism="PLAIN"
         ("SASL_PLAINTEXT", {"mechanism": "OAUTHBEARER"}, "same", False),
     ],
 )
+@pytest.mark.parametrize("errno", [socket.EAI_AGAIN, socket.EAI_NONAME])
 async def test_a_remembered_address_needs_a_proof_of_identity(
-    shared_broker, monkeypatch, protocol, options, known_id, is_used
+    shared_broker, monkeypatch, protocol, options, known_id, is_used, errno
 ):
     if known_id == "same":
         async with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
             known_id = (await admin.describe_cluster()).cluster_id
     async with SecureFront(shared_broker.bootstrap_servers, protocol, name="kafka.test") as front:
         connector = await without_name_servers(monkeypatch, front, known_id, **options)
+        resolve_to(monkeypatch, errno=errno)
         if not is_used:
             with pytest.raises(CannotConnect):
                 await connector.connect("kafka.test", front.port)
