@@ -39,7 +39,7 @@ import math
 from collections import deque
 from collections.abc import Awaitable, Callable
 from struct import Struct
-from typing import Any, Final, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 
 from .. import __version__
 from ..protocol.api import ApiKey, api_name
@@ -62,6 +62,7 @@ from .errors import (
     LargeRequestLost,
     NetworkException,
     UnsupportedByCluster,
+    WrongBroker,
 )
 from .framing import FrameBuffers, FrameReceiver
 from .send_buffer import join_neighbours
@@ -81,7 +82,8 @@ MIN_SESSION_S: Final = 1.0
 SOFTWARE_NAME: Final = "minikafka"
 SOFTWARE_VERSION: Final = __version__
 
-_HANDSHAKE_VERSION: Final = 3  # the first with the client's name; newer ones add nothing useful
+_HANDSHAKE_VERSION: Final = 3  # the first with the client's name
+_IDENTITY_VERSION: Final = 5  # the first with the expected broker
 _RESPONSE_START: Final = Struct(">ih")  # correlation id; in ApiVersions also the error code
 _CORRELATION_ID: Final = Struct(">i")
 _SASL_KEYS: Final = (ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE)
@@ -92,6 +94,13 @@ _UNSUPPORTED_VERSION: Final = int(ErrorCode.UNSUPPORTED_VERSION)
 T = TypeVar("T")
 LogIn = Callable[["Connection", int], Awaitable[int]]
 """Authenticates within a timeout in ms; returns the lifetime of the session in ms, or 0."""
+
+
+class BrokerIdentity(NamedTuple):
+    """The broker that a new connection is meant to reach."""
+
+    cluster_id: str
+    node_id: int
 
 
 @dataclass(slots=True, eq=False)
@@ -128,6 +137,8 @@ class Connection(asyncio.BufferedProtocol):
         self.opened_s = loop.time()
         self.heard_s = self.opened_s
         """When the last bytes arrived, in the time of the event loop."""
+        self.grace_end_s = -math.inf
+        """Until this time, a request that times out leaves the connection open."""
         self.on_lost: Callable[[], None] | None = None
         self.lost_with: Exception | None = None
         """The error of the socket or of TLS that has ended the connection."""
@@ -159,12 +170,23 @@ class Connection(asyncio.BufferedProtocol):
         self._close_reason: str | None = None
         self._lost: asyncio.Future[None] = loop.create_future()
 
-    async def negotiate_versions(self, timeout_ms: int) -> None:
-        """Get the supported versions; retry with a lower version if necessary (KIP-511)."""
-        response = await self._request_versions(_HANDSHAKE_VERSION, timeout_ms)
+    async def negotiate_versions(
+        self, timeout_ms: int, expected: BrokerIdentity | None = None
+    ) -> None:
+        """Get the supported versions; retry with a lower version if necessary (KIP-511).
+
+        Raises WrongBroker if the broker says that it is not the `expected` one (KIP-1242).
+        """
+        version = _HANDSHAKE_VERSION if expected is None else _IDENTITY_VERSION
+        response = await self._request_versions(version, timeout_ms, expected)
+        if expected is not None and response.error_code == int(ErrorCode.REBOOTSTRAP_REQUIRED):
+            raise WrongBroker(
+                f"the broker at {self.address} is not broker {expected.node_id} of cluster "
+                f"{expected.cluster_id}"
+            )
         if response.error_code == _UNSUPPORTED_VERSION:
             listed = [api for api in response.api_keys if api.api_key == API_VERSIONS_KEY]
-            lower = min(listed[0].max_version, _HANDSHAKE_VERSION - 1) if listed else 0
+            lower = min(listed[0].max_version, version - 1, _HANDSHAKE_VERSION) if listed else 0
             response = await self._request_versions(max(lower, 0), timeout_ms)
         if response.error_code:
             code = KafkaError.of(response.error_code)
@@ -180,6 +202,11 @@ class Connection(asyncio.BufferedProtocol):
         lifetime_s = await log_in(self, timeout_ms) / 1000
         self._log_in = log_in if lifetime_s > 0 else None
         self._renew_at_s = self._loop.time() + max(RENEW_AFTER * lifetime_s, MIN_SESSION_S)
+
+    @property
+    def can_check_identity(self) -> bool:
+        """Whether the broker refuses a handshake that expects another broker (KIP-1242)."""
+        return self.versions.get(API_VERSIONS_KEY, (0, 0))[1] >= _IDENTITY_VERSION
 
     @property
     def is_writable(self) -> bool:
@@ -423,7 +450,8 @@ class Connection(asyncio.BufferedProtocol):
         message = f"{self.address} did not answer {name} within {timeout_ms} ms"
         if not waits and not pending.future.done():
             pending.future.set_exception(KafkaTimeout(message))
-        if is_delayed:
+        if is_delayed or now_s < self.grace_end_s:
+            end_s = end_s if is_delayed else self.grace_end_s
             pending.timer = self._loop.call_at(
                 end_s, self._time_out, pending, sent_s, timeout_ms, waits_for_quota
             )
@@ -472,10 +500,14 @@ class Connection(asyncio.BufferedProtocol):
         if self.on_lost is not None:
             self.on_lost()
 
-    async def _request_versions(self, version: int, timeout_ms: int) -> ApiVersionsResponse:
+    async def _request_versions(
+        self, version: int, timeout_ms: int, expected: BrokerIdentity | None = None
+    ) -> ApiVersionsResponse:
         request = ApiVersionsRequest(
             client_software_name=SOFTWARE_NAME, client_software_version=SOFTWARE_VERSION
         )
+        if expected is not None:
+            request.cluster_id, request.node_id = expected
         return await self.request(request, ApiVersionsResponse, timeout_ms, version)
 
     def _unsupported(self, key: int, first: int, last: int) -> UnsupportedByCluster:

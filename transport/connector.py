@@ -1,6 +1,7 @@
 """Opens every outgoing connection, of clients and of nodes, and so holds their credentials.
 
     connect           to a broker: TCP ──> TLS ──> ApiVersions ──> SASL
+    connect_peer      the same, from one broker to another
     connect_control   to the control port of a node: TCP ──> TLS ──> SASL
     diagnose          finds out why a broker has closed a new connection
 
@@ -24,7 +25,7 @@ from ..hosting.system.keepalive import keep_alive
 from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.errors import KafkaError
 from ..protocol.lazy_dataclass import dataclass
-from .connection import SOFTWARE_NAME, Connection
+from .connection import SOFTWARE_NAME, BrokerIdentity, Connection
 from .control_connection import ControlConnection
 from .errors import (
     AuthenticationFailed,
@@ -34,6 +35,7 @@ from .errors import (
     HungUpAfterTls,
     KafkaTimeout,
     NetworkException,
+    WrongBroker,
     WrongSecurityProtocol,
 )
 from .race import first_success
@@ -49,6 +51,8 @@ CONNECT_TIMEOUT_MS: Final = 4000
 """Timeout for each address of a host, because a network that drops packets returns no error."""
 TLS_TIMEOUT_MS: Final = 6000
 """The additional time for the handshake of TLS."""
+HANDSHAKE_ROUND_TRIPS: Final = 6
+"""The most that follow TLS: two for ApiVersions, three for SASL, and one for the cluster id."""
 NEXT_ADDRESS_S: Final = 0.25
 """After this time without a connection, the next address of the host is tried too (RFC 8305)."""
 TIMEOUT_STEP_S: Final = 0.25
@@ -81,9 +85,20 @@ class Connector:
         return f"<Connector {self.security_protocol}>"
 
     async def connect(
-        self, host: str, port: int, *, client_id: str = SOFTWARE_NAME, timeout_ms: int = 10_000
+        self,
+        host: str,
+        port: int,
+        *,
+        client_id: str = SOFTWARE_NAME,
+        timeout_ms: int = 10_000,
+        per_round_trip: bool = False,
+        expected: BrokerIdentity | None = None,
     ) -> Connection:
         """Connect to a broker, negotiate versions and authenticate.
+
+        With `per_round_trip`, opening the socket and each request have `timeout_ms` of their own. A
+        caller that retries needs this, or it would start every slow handshake again before its end.
+        `expected` is checked by brokers that know KIP-1242.
 
         Raises CannotConnect, KafkaTimeout, AuthenticationFailed or UnsupportedByCluster.
         """
@@ -97,8 +112,10 @@ class Connector:
             new = partial(Connection, loop, address, client_id)
             connection = await self._open(new, host, addresses, port)
             connection.host, connection.ip_addresses = host, addresses
+            if per_round_trip:
+                _extend_for_handshake(limit, timeout_ms)
             try:
-                await connection.negotiate_versions(timeout_ms)
+                await connection.negotiate_versions(timeout_ms, expected)
                 if self.login is not None:
                     awaited = f"end of the authentication with {address}"
                     await connection.authenticate(self.login.authenticate, timeout_ms)
@@ -114,7 +131,7 @@ class Connector:
             return connection
 
         try:
-            async with asyncio.timeout(timeout_ms / 1000):
+            async with asyncio.timeout(timeout_ms / 1000) as limit:
                 return await self._reach(host, connect_to, checks_cluster=bool(cluster_id))
         except Exception as error:
             if isinstance(error, TimeoutError):
@@ -128,20 +145,43 @@ class Connector:
             kind = HungUp if _was_accepted(error) else CannotConnect
             raise kind(f"cannot connect to {address}: {reason}") from error
 
+    async def connect_peer(
+        self, node_id: int, host: str, port: int, *, client_id: str = SOFTWARE_NAME, timeout_ms: int
+    ) -> Connection:
+        """Connect to another broker of this node's cluster, with `timeout_ms` per round trip.
+
+        After restarts, its name or its old address may lead to a different broker for a while. That
+        one would keep the connection and refuse every request, so this raises WrongBroker.
+        """
+        cluster_id = self.resolver.cluster_id(host, port)
+        expected = BrokerIdentity(cluster_id, node_id) if cluster_id else None
+        return await self.connect(
+            host,
+            port,
+            client_id=client_id,
+            timeout_ms=timeout_ms,
+            per_round_trip=True,
+            expected=expected,
+        )
+
     async def connect_control(self, host: str, port: int, timeout_ms: int) -> ControlConnection:
-        """Connect to a control port; raises AuthenticationFailed, or OSError as for a timeout."""
+        """Connect to a control port; raises AuthenticationFailed, or OSError as for a timeout.
+
+        `timeout_ms` is for opening the socket. A login has additional time.
+        """
 
         async def connect_to(addresses: list[str], _is_remembered: bool) -> ControlConnection:
             connection = await self._open(ControlConnection, host, addresses, port)
             try:
                 if self.login is not None:
+                    _extend_for_handshake(limit, timeout_ms)
                     await self.login.authenticate_control(connection, f"{host}:{port}")
             except BaseException:
                 connection.close()
                 raise
             return connection
 
-        async with asyncio.timeout(timeout_ms / 1000):
+        async with asyncio.timeout(timeout_ms / 1000) as limit:
             return await self._reach(host, connect_to, checks_cluster=True)
 
     def abort_if_moved(self, connection: Connection) -> None:
@@ -280,22 +320,24 @@ class Connector:
 PLAINTEXT: Final = Connector()
 
 
-class _OtherCluster(Exception):
-    """The broker at a remembered address does not belong to the known cluster."""
-
-
 class _Moved(Exception):
     """The host has got other addresses while a connection to it was being opened."""
 
 
-_ERRORS_OF_STRANGERS: Final = (AuthenticationFailed, WrongSecurityProtocol, _OtherCluster)
+_ERRORS_OF_STRANGERS: Final = (AuthenticationFailed, WrongSecurityProtocol, WrongBroker)
 """At a remembered address, these do not stop the caller, because another host may have answered."""
 
 
 async def _require_cluster(connection: Connection, cluster_id: str, timeout_ms: int) -> None:
     response = await connection.request(MetadataRequest(topics=[]), MetadataResponse, timeout_ms)
     if response.cluster_id != cluster_id:
-        raise _OtherCluster
+        raise WrongBroker(f"the broker at {connection.address} is not in cluster {cluster_id}")
+
+
+def _extend_for_handshake(limit: asyncio.Timeout, round_trip_ms: int) -> None:
+    if not limit.expired():
+        now_s = asyncio.get_running_loop().time()
+        limit.reschedule(now_s + HANDSHAKE_ROUND_TRIPS * round_trip_ms / 1000)
 
 
 def _short_steps(timeout_s: float) -> Iterator[float]:

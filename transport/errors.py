@@ -33,6 +33,10 @@ class HungUp(CannotConnect):
     """The server accepted the connection, and broke off the handshake without a reason."""
 
 
+class WrongBroker(CannotConnect):
+    """The address of a broker leads to another broker, perhaps of another cluster (KIP-1242)."""
+
+
 class WrongSecurityProtocol(CannotConnect):
     """The listener of the broker uses another `security_protocol` than the client."""
 

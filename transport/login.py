@@ -130,14 +130,16 @@ class Login:
     async def _prove_by_scram(self, exchange: Exchange) -> None:
         client = scram.ScramClient(self.mechanism, self.user, secrets.token_hex(NONCE_BYTES))
         salting = client.read_challenge(await exchange(client.first()))
-        salted = self._salted.get(salting)
-        if salted is None:
-            salt = partial(scram.salt_password, self.mechanism, self._password, *salting)
-            salted = await self._in_thread(salt)
-            if len(self._salted) >= MAX_SALTS:
-                self._salted.clear()
-            self._salted[salting] = salted
+        salted = self._salted.get(salting) or await self._in_thread(partial(self._salt, *salting))
         client.verify(await exchange(client.final(salted)))
+
+    def _salt(self, salt: bytes, iterations: int) -> bytes:
+        """Run PBKDF2. The thread itself stores the result, in case the login times out."""
+        salted = scram.salt_password(self.mechanism, self._password, salt, iterations)
+        if len(self._salted) >= MAX_SALTS:
+            self._salted.clear()
+        self._salted[salt, iterations] = salted
+        return salted
 
     async def _bearer_message(self) -> bytes:
         provider = self._token_provider

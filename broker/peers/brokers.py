@@ -5,7 +5,7 @@ in-sync replicas have the markers. So each API has its own connection to a broke
 slow replica would delay the first batches of all other transactions.
 
 A connection is made when it is needed, and again after a failure. All requests that need it share
-one attempt and its error, so that none of them waits for longer than one timeout. `Brokers`
+one attempt and its error, so that none waits for a silent broker more than once. `Brokers`
 does not repeat a request without a response: only the caller knows whether that is useful.
 
 A broker that hangs keeps its connections open. When another one has taken over its partitions, its
@@ -43,6 +43,7 @@ class Purpose(NamedTuple):
     client_id: str
     """`{node_id}` stands for the id of this node."""
     connect_timeout_ms: int
+    """For each round trip of a new connection."""
     response_timeout_ms: int
     on_failure: Callable[[int, object], None] | None = None
     """Gets the broker's id and the reason, in place of a warning in the log."""
@@ -198,8 +199,11 @@ class Brokers:
         address = self._address_of(broker_id)
         if address is None:
             raise BrokerNotAvailable(f"the address of broker {broker_id} is unknown")
-        return await self._connector.connect(
-            *address, client_id=self._client_id, timeout_ms=self._purpose.connect_timeout_ms
+        return await self._connector.connect_peer(
+            broker_id,
+            *address,
+            client_id=self._client_id,
+            timeout_ms=self._purpose.connect_timeout_ms,
         )
 
 

@@ -28,7 +28,7 @@ async def check_links(
     attempts: list[Awaitable[BrokenLink | None]] = []
     for node_id in sorted(filter(image.is_alive, image.brokers.keys() - {config.node_id})):
         if address := peer_address(node_id, image.brokers, config.routes, peer_listener(config)):
-            attempts.append(_attempt(node_id, address, _reach_broker(connector, address)))
+            attempts.append(_attempt(node_id, address, _reach_broker(connector, node_id, address)))
         # Two followers need each other's control port only when the controller has failed.
         if address := config.voter_addresses.get(node_id):
             attempts.append(_attempt(node_id, address, _reach_voter(control_connector, address)))
@@ -44,8 +44,8 @@ async def _attempt(node_id: int, address: Address, reaching: Awaitable[None]) ->
     return None
 
 
-async def _reach_broker(connector: Connector, address: Address) -> None:
-    (await connector.connect(*address, timeout_ms=TIMEOUT_MS)).close()
+async def _reach_broker(connector: Connector, node_id: int, address: Address) -> None:
+    (await connector.connect_peer(node_id, *address, timeout_ms=TIMEOUT_MS)).close()
 
 
 async def _reach_voter(connector: Connector, address: Address) -> None:

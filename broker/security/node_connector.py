@@ -15,7 +15,7 @@ from ...protocol.lazy_dataclass import dataclass
 from ...protocol.sasl import PLAIN, read_jaas
 from ...protocol.scram import HASHES
 from ...transport.addresses import format_address
-from ...transport.connection import SOFTWARE_NAME, Connection
+from ...transport.connection import SOFTWARE_NAME, BrokerIdentity, Connection
 from ...transport.connector import DIAGNOSIS_TIMEOUT_MS, PLAINTEXT, Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed, CannotConnect, WrongSecurityProtocol
@@ -38,13 +38,25 @@ class NodeConnector(Connector):
     problems: SecurityProblems
 
     async def connect(
-        self, host: str, port: int, *, client_id: str = SOFTWARE_NAME, timeout_ms: int = 10_000
+        self,
+        host: str,
+        port: int,
+        *,
+        client_id: str = SOFTWARE_NAME,
+        timeout_ms: int = 10_000,
+        per_round_trip: bool = False,
+        expected: BrokerIdentity | None = None,
     ) -> Connection:
         """As `Connector.connect`."""
         connector, address = self._renewed(), format_address(host, port)
         try:
             connection = await connector.connect(
-                host, port, client_id=client_id, timeout_ms=timeout_ms
+                host,
+                port,
+                client_id=client_id,
+                timeout_ms=timeout_ms,
+                per_round_trip=per_round_trip,
+                expected=expected,
             )
         except (AuthenticationFailed, CannotConnect) as failure:
             error = await connector.diagnose(host, port, failure, timeout_ms)

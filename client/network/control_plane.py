@@ -34,7 +34,7 @@ from .outcome import Outcome, raise_first
 Response = TypeVar("Response")
 
 CONNECT_TIMEOUT_MS: Final = 2000
-"""Short, so that a port behind a firewall causes an error soon."""
+"""Short, so that a port behind a firewall causes an error soon. A login may take longer."""
 MAX_IDLE_S: Final = 5.0
 """A link that was idle for longer is replaced: its node may have moved without closing it."""
 
@@ -74,11 +74,8 @@ class ControlPlane:
             return known
         host, port = await self._address(node_id, timeout_ms)
         cluster_id = self._network.metadata.cluster_id or ""
-        connector, connect_ms = (
-            self._network.settings.connector,
-            min(timeout_ms, CONNECT_TIMEOUT_MS),
-        )
-        opened = await ControlLink.open(connector, host, port, cluster_id, connect_ms)
+        connector = self._network.settings.connector
+        opened = await ControlLink.open(connector, host, port, cluster_id, timeout_ms)
         if (known := self._open_link(node_id)) is not None:  # by another task, meanwhile
             opened.close()
             return known
@@ -139,11 +136,12 @@ class ControlLink:
         connector: Connector, host: str, port: int, cluster_id: str, timeout_ms: int
     ) -> "ControlLink":
         """Connect; raises CannotConnect."""
-        address = f"{host}:{port}"
+        address, connect_ms = f"{host}:{port}", min(timeout_ms, CONNECT_TIMEOUT_MS)
         try:
-            connection = await connector.connect_control(host, port, timeout_ms)
+            async with asyncio.timeout(timeout_ms / 1000):
+                connection = await connector.connect_control(host, port, connect_ms)
         except OSError as error:
-            reason = str(error) or f"it took more than {timeout_ms} ms"
+            reason = str(error) or f"it took more than {connect_ms} ms"
             message = f"cannot connect to the control plane at {address}: {reason}"
             raise CannotConnect(message) from error
         return ControlLink(address, cluster_id, connection)

@@ -84,6 +84,25 @@ async def test_the_handshake_is_repeated_with_a_version_from_the_broker(listed, 
         connection.close()
 
 
+@pytest.mark.parametrize(("newest", "sent"), [(5, [5]), (4, [5, 3]), (2, [5, 2])])
+async def test_the_handshake_names_the_expected_broker_if_the_version_allows(newest, sent):
+    def versions(_: Any) -> Any:
+        keys = [ApiVersion(api_key=API_VERSIONS, min_version=0, max_version=newest)]
+        if broker.requests[-1][1] > newest:
+            return 0, ApiVersionsResponse(error_code=ErrorCode.UNSUPPORTED_VERSION, api_keys=keys)
+        return ApiVersionsResponse(error_code=0, api_keys=keys)
+
+    async with ScriptedBroker({API_VERSIONS: versions}) as broker:
+        connector, address = Connector(), ("127.0.0.1", broker.port)
+        connector.resolver.note_brokers([address], "ours")
+        connection = await connector.connect_peer(7, *address, timeout_ms=LONG_MS)
+        connection.close()
+    first = broker.requests_of(API_VERSIONS)[0]
+    assert (first.cluster_id, first.node_id) == ("ours", 7)
+    assert [version for _, version, _ in broker.requests] == sent
+    assert connection.can_check_identity == (newest == 5)
+
+
 async def test_the_handshake_is_repeated_with_version_0_after_an_unreadable_error():
     """librdkafka's mock brokers, for example, send this error in the format of version 3."""
     refusal = bytes.fromhex("00000011 00000000 0023 01 0012 0000 0002 00000000")

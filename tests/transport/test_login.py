@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from minikafka import AdminClient, AuthenticationFailed, NoToken
+from minikafka import AdminClient, AuthenticationFailed, KafkaTimeout, NoToken
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.api.produce import ProduceRequest
 from minikafka.transport.connector import Connector
@@ -53,6 +53,17 @@ async def async_token():
 async def test_a_token_comes_from_the_callback_of_any_library(front, provider, extensions):
     (await connect(front, Login("OAUTHBEARER", token_provider=provider))).close()
     assert front.logins == [b"n,,\x01auth=Bearer the.token\x01" + extensions + b"\x01"]
+
+
+async def test_a_salted_password_outlasts_a_login_that_times_out(front):
+    async def too_slowly(work):
+        work()
+        raise TimeoutError
+
+    login = Login("SCRAM-SHA-256", USER, PASSWORD, in_thread=too_slowly)
+    with pytest.raises(KafkaTimeout, match="end of the authentication"):
+        await connect(front, login)
+    (await connect(front, login)).close()
 
 
 async def test_a_slow_callback_does_not_block_the_loop(front):

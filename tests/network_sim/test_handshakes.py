@@ -1,0 +1,129 @@
+"""New connections finish their handshake on slow links, and check which broker they reach."""
+
+import asyncio
+from contextlib import suppress
+from dataclasses import replace
+from unittest.mock import patch
+
+import pytest
+
+from minikafka import AdminClient, KafkaTimeout, NewTopic, Producer
+from minikafka.broker.metrics.other_leaders import OtherLeaders
+from minikafka.client.network.channel import NetworkSettings
+from minikafka.client.network.control_plane import ControlLink
+from minikafka.client.network.network import Network
+from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
+from minikafka.transport.connection import Connection
+from minikafka.transport.connector import Connector
+from minikafka.transport.errors import CannotConnect, WrongBroker
+
+from ..support.parts import parts_of
+from .world import played
+
+METADATA = MetadataRequest(topics=[]), MetadataResponse
+
+
+class SlowLogin:
+    """A login that takes this time."""
+
+    reveals_secret = False
+
+    def __init__(self, duration_s):
+        self.duration_s = duration_s
+
+    async def authenticate(self, *_):
+        return await asyncio.sleep(self.duration_s, 0)
+
+    authenticate_control = authenticate
+
+
+async def started_network(world, login=None, **options):
+    settings = NetworkSettings((("node-1", 9092),), connector=Connector(login=login), **options)
+    network = Network(settings, world.random)
+    await network.start()
+    return network
+
+
+async def create_orders(replicas):
+    async with AdminClient(bootstrap_servers="node-1:9092") as admin:
+        await admin.create_topics([NewTopic("orders", replica_assignments={0: replicas})])
+
+
+@played
+async def test_a_node_finishes_a_login_that_takes_several_timeouts(world):
+    image = parts_of(world.controller.node).controller.image
+    for duration_s, succeeds in (3, True), (3600, False):
+        brokers = OtherLeaders(image, {}, Connector(login=SlowLogin(duration_s)))._brokers
+        assert bool(await brokers.ask(2, *METADATA)) == succeeds
+
+
+@played
+async def test_a_client_finishes_a_login_that_takes_several_timeouts(world):
+    login = SlowLogin(0)
+    network = await started_network(world, login, request_timeout_ms=1000)
+    login.duration_s = 3
+    assert await network.request(*METADATA, 10_000, node_id=2)
+
+
+@played
+async def test_a_login_at_a_control_port_has_the_time_of_its_call(world):
+    connector = Connector(login=SlowLogin(3))
+    address = world.machine(1).config.voter_addresses[1]
+    assert not (await ControlLink.open(connector, *address, "", 5000)).is_closed
+    with pytest.raises(CannotConnect, match="took more than"):
+        await ControlLink.open(connector, *address, "", 2500)
+
+
+@played
+async def test_a_timeout_just_after_the_handshake_keeps_the_connection(world):
+    world.change(world.client_links(), delay_s=0.05)
+    for timeout_ms in range(400, 800, 40):  # A handshake takes about 500 ms.
+        network = await started_network(world)
+        with suppress(KafkaTimeout):
+            await network.request(*METADATA, timeout_ms, node_id=2)
+        assert await network.request(*METADATA, timeout_ms, node_id=2)
+        await network.close()
+
+
+@played
+async def test_a_node_refuses_another_broker_than_the_expected_one(world):
+    connector = parts_of(world.machine(1).node).connector
+    with pytest.raises(WrongBroker, match="node-3:9092 is not broker 2 of cluster"):
+        await connector.connect_peer(2, "node-3", 9092, timeout_ms=1000)
+
+
+async def write_while_a_name_lags(world):
+    """Followers and producer first reach node 3 under the name of their leader."""
+    world.names.addresses["node-2"] = [world.machine(3).host]
+    await asyncio.sleep(2)
+    world.loop.call_later(3, world.names.addresses.update, {"node-2": [world.machine(2).host]})
+    await create_orders([2, 1, 3])
+    async with Producer(bootstrap_servers="node-1:9092") as producer, asyncio.timeout(8):
+        assert (await (await producer.send("orders", b"pears"))).offset == 0
+
+
+test_writes_resume_when_a_name_is_right_again = played(write_while_a_name_lags)
+
+
+@played
+async def test_a_client_also_leaves_a_wrong_broker_that_cannot_check_its_identity(world):
+    with patch.object(Connection, "can_check_identity", False):
+        await write_while_a_name_lags(world)
+
+
+@played
+async def test_a_client_of_an_older_cluster_leaves_the_former_address_of_a_broker(world):
+    with patch.object(Connection, "can_check_identity", False):
+        network = await started_network(world)
+        network.metadata.brokers[2] = replace(network.metadata.brokers[2], host="node-3")
+        assert (await network.connection(2, 1000)).host == "node-3"
+        for _ in range(2):
+            await network.refresh(5000)
+        assert (await network.connection(2, 1000)).host == "node-2"
+
+
+@played
+async def test_brokers_that_share_an_address_are_not_checked(world):
+    network = await started_network(world)
+    network.metadata.brokers[2] = replace(network.metadata.brokers[2], host="node-3")
+    assert (await network.connection(2, 1000)).host == "node-3"
