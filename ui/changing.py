@@ -49,13 +49,13 @@ class ClusterChanger:
             _optional(body, "replication_factor", int) or BROKER_DEFAULT,
             _texts(configs),
         )
-        async with await self._admin() as admin:
+        async with await self.new_admin() as admin:
             await admin.create_topics([topic])
         return {"name": name}
 
     async def delete_topic(self, name: str) -> Fields:
         """Delete a topic with all its records."""
-        async with await self._admin() as admin:
+        async with await self.new_admin() as admin:
             await admin.delete_topics([name])
         return {"name": name}
 
@@ -112,7 +112,7 @@ class ClusterChanger:
         """
         start = _start_position(body)
         topic, partition = _optional(body, "topic", str), _optional(body, "partition", int)
-        async with await self._admin() as admin:
+        async with await self.new_admin() as admin:
             is_share = is_share_group(await find_group(admin, group))
             positions = await read_positions(admin, group, is_share)
             if topic is None:
@@ -143,7 +143,7 @@ class ClusterChanger:
 
     async def delete_group(self, group: str) -> Fields:
         """Delete a group without members, with its offsets."""
-        async with await self._admin() as admin:
+        async with await self.new_admin() as admin:
             await admin.delete_groups([group])
         return {"group_id": group}
 
@@ -155,11 +155,12 @@ class ClusterChanger:
             else ConfigChange(name, operation=AlterConfigOperation.DELETE)
             for name, value in _texts(body).items()
         ]
-        async with await self._admin() as admin:
+        async with await self.new_admin() as admin:
             await admin.incremental_alter_configs({resource: changes})
         return {"changed": [each.name for each in changes]}
 
-    async def _admin(self) -> AdminClient:
+    async def new_admin(self) -> AdminClient:
+        """Return a client for one change, which the caller starts and closes."""
         return AdminClient(
             bootstrap_servers=await self._cluster.find_server(),
             connector=self._cluster.connector,

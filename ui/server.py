@@ -2,6 +2,8 @@
 
     GET  /                          the page; its scripts and styles are in /static/
     GET  /api/cluster               nodes, controller, problems, and whether this client may write
+    GET  /api/picture               partitions, replicas and segments; see `picture.Selection`
+    GET  /api/picture/groups        the first groups that read these partitions
     GET  /api/topics                all topics
     GET  /api/topics/NAME           partitions, segments and configs
     GET  /api/topics/NAME/messages  records; `records.parse_query` lists the parameters
@@ -41,6 +43,11 @@ For clusters that `minikafka cluster --ui` or the test kit has started:
     POST   /api/nodes                   add a node
     POST   /api/nodes/ID/ACTION         kill, pause, resume or start a node
     POST   /api/links                   cut or restore a link: {"from": 1, "to": 2, "is_cut": true}
+    GET    /api/experiment              the running experiment (see `experiments`)
+    POST   /api/experiment/start/KIND   start the experiment `keys` or `members`
+    DELETE /api/experiment              end it
+    POST   /api/experiment/members      add a member to its group
+    DELETE /api/experiment/members      stop a member
 
 `changing` describes the JSON objects of these requests, which need the token as a header. Responses
 are JSON; an error is {"error": SENTENCE} with a status of 400 or more. Times are in ms
@@ -71,10 +78,12 @@ from ..transport.connector import PLAINTEXT, Connector
 from ..transport.page_server import PROMETHEUS_TEXT
 from .changing import ClusterChanger
 from .chapters import chapter_page, chapter_picture
+from .experiments import FIRST_MEMBERS, Experiments
 from .guard import SECURITY_HEADERS, Guard
 from .live import LiveReader
 from .metrics import merge
 from .nodes import ACTIONS, NodeController
+from .picture import PictureReader, Selection
 from .queues import QueueReader
 from .reading import ClusterReader, Fields
 from .records import RecordReader, parse_query
@@ -137,6 +146,8 @@ class UiServer:
         self._decoder = Decoder(settings.bootstrap_servers, settings.connector)
         self._records = RecordReader(reader, None if missing_packages() else self._decoder)
         self._changer = ClusterChanger(reader)
+        self._picture = PictureReader(reader)
+        self._experiments = Experiments(reader, self._changer, is_allowed=bool(settings.nodes_url))
         self._live = LiveReader(reader)
         self._queues = QueueReader(reader)
         self._streams = Streams()
@@ -193,11 +204,31 @@ class UiServer:
         application.router.add_post(
             rf"/api/nodes/{{id:\d+}}/{{action:{'|'.join(ACTIONS)}}}", self._change_node
         )
+        self._add_picture_routes(application.router)
         application.on_response_prepare.append(_add_headers)
         application.on_cleanup.append(self._close)
         return application
 
+    def _add_picture_routes(self, router: web.UrlDispatcher) -> None:
+        experiments, kinds = self._experiments, "|".join(FIRST_MEMBERS)
+        router.add_get("/api/picture", self._picture_partitions)
+        router.add_get("/api/picture/groups", self._picture_groups)
+        router.add_get("/api/experiment", self._experiment)
+        router.add_post(f"/api/experiment/start/{{kind:{kinds}}}", self._start_experiment)
+        router.add_delete("/api/experiment", self._handler_of(experiments.end))
+        router.add_post("/api/experiment/members", self._handler_of(experiments.add_member))
+        router.add_delete("/api/experiment/members", self._handler_of(experiments.stop_member))
+
+    def _handler_of(self, change: Callable[[], Awaitable[Fields]]) -> Handler:
+        """Return the handler for a change that takes nothing from the request."""
+
+        async def handle(request: web.Request) -> web.StreamResponse:
+            return await self._change(change())
+
+        return handle
+
     async def _close(self, application: web.Application) -> None:
+        await self._experiments.close()
         self._nodes.close()
         await self._decoder.close()
         await self._reader.close()
@@ -239,6 +270,18 @@ class UiServer:
         await self._nodes.add_states(found)
         self._reader.note_cut_links(found["links"])
         return success(found | {"can_write": self._guard.may_write(request.headers)})
+
+    async def _picture_partitions(self, request: web.Request) -> web.StreamResponse:
+        return success(await self._picture.describe_partitions(Selection.parse(request.query)))
+
+    async def _picture_groups(self, request: web.Request) -> web.StreamResponse:
+        return success(await self._picture.describe_groups(Selection.parse(request.query)))
+
+    async def _experiment(self, request: web.Request) -> web.StreamResponse:
+        return success(self._experiments.describe())
+
+    async def _start_experiment(self, request: web.Request) -> web.StreamResponse:
+        return await self._change(self._experiments.start(request.match_info["kind"]))
 
     async def _topics(self, request: web.Request) -> web.StreamResponse:
         return success(await self._reader.list_topics())

@@ -139,8 +139,8 @@ def cluster(
             has_metrics=ui is not None and find_spec("prometheus_client") is not None,
         )
 
-    with ExitStack() as stack, reported():
-        starts = [] if ui is None else [_prepare_ui(stack, nodes, ui, secure)]
+    with ExitStack() as stack, ExitStack() as page, reported():
+        starts = [] if ui is None else [_prepare_ui(stack, page, nodes, ui, secure)]
         starts += [] if registry is None else [_prepare_registry(stack, nodes, registry)]
 
         def on_ready() -> None:
@@ -151,13 +151,15 @@ def cluster(
 
                 click.echo("\n".join(describe(nodes.client_config, nodes.security_files)))
 
-        return asyncio.run(_run(nodes, log, restart, on_ready, has_page=ui is not None))
+        return asyncio.run(_run(nodes, log, restart, on_ready, None if ui is None else page))
 
 
-def _prepare_ui(stack: ExitStack, nodes: Cluster, address: str, secure: bool) -> Callable[[], str]:
+def _prepare_ui(
+    stack: ExitStack, page_stack: ExitStack, nodes: Cluster, address: str, secure: bool
+) -> Callable[[], str]:
     """Listen for the web UI; return a function that starts it and returns the line to print."""
     properties = client_properties_for_ui()
-    page = stack.enter_context(UiProcess(listen_for_ui(address, "--ui", is_insecure=False)))
+    page = page_stack.enter_context(UiProcess(listen_for_ui(address, "--ui", is_insecure=False)))
     url = stack.enter_context(cluster_server.serve(nodes))
 
     def start() -> str:
@@ -212,21 +214,23 @@ class EnterKey:
 
 
 async def _run(
-    cluster: Cluster, log: NodeLog, is_restarting: bool, on_ready: OnReady, *, has_page: bool
+    cluster: Cluster, log: NodeLog, is_restarting: bool, on_ready: OnReady, page: ExitStack | None
 ) -> int:
-    """Run the nodes until a signal; return 1 if a node did not stop cleanly."""
+    """Run the nodes until a signal; return 1 if one did not stop cleanly. `page` ends the UI."""
     stopping = asyncio.Event()
     for number in STOP_SIGNALS:
         on_signal(number, stopping.set)
     signal_task = asyncio.create_task(stopping.wait())
     nodes_task = asyncio.create_task(
-        _run_nodes(cluster, log, is_restarting, on_ready, has_page=has_page)
+        _run_nodes(cluster, log, is_restarting, on_ready, has_page=page is not None)
     )
     await asyncio.wait([signal_task, nodes_task], return_when=asyncio.FIRST_COMPLETED)
     signal_task.cancel()
     if not nodes_task.done():
         nodes_task.cancel()
         await asyncio.gather(nodes_task, return_exceptions=True)
+        if page is not None:  # It needs the nodes to delete the topic of its experiment.
+            await asyncio.to_thread(page.close)
         return await _stop(cluster, log)
     log.is_brief = True
     await asyncio.to_thread(cluster.stop)

@@ -55,3 +55,8 @@ def logged_decisions() -> Iterator[str]:
                     yield text
                 case _:
                     pass
+
+
+def test_the_picture_of_the_cluster_has_each_text_in_both_languages():
+    english, korean = (SENTENCES.with_name(f"{each}.cluster.js") for each in ("en", "ko"))
+    assert SENTENCE.findall(english.read_text()) == SENTENCE.findall(korean.read_text())

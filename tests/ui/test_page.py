@@ -143,7 +143,8 @@ def test_the_overview_tells_groups_from_queues_and_names_internal_replicas(ui, c
     expect(page.locator(".health a[href$='/billing']")).to_contain_text("group billing")
     with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
         partitions = admin.describe_topics(["__consumer_offsets"])[0].partitions
-    replicas = page.locator(".card").first.locator("dd").last
+    page.get_by_role("link", name="Node 1").click()
+    replicas = page.locator(".facts dd").last
     expect(replicas.locator("small")).to_contain_text(f"({len(partitions)} ")
     nodes = page.request.get(f"{ui.url.partition('#')[0]}api/cluster").json()["nodes"]
     assert sum(each["internal_leads"] for each in nodes) == len(partitions)

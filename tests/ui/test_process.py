@@ -97,6 +97,21 @@ async def test_the_page_shows_a_failover(tmp_path):
             assert (await page.get("/api/cluster"))["nodes"][2]["state"] == "running"
 
 
+async def test_an_experiment_ends_before_the_nodes_stop(tmp_path):
+    options = ("--ui", "127.0.0.1:0", "--nodes", "1", "--port", "0", "--data-dir", str(tmp_path))
+    with started("cluster", *options, lines=2) as (process, lines):
+        session, token = opened(lines[1])
+        async with session:
+            answer = await Page(session, token).request("POST", "/api/experiment/start/keys")
+        assert answer.status == 200
+        process.terminate()
+        assert process.wait() == 0
+    with started("cluster", *options, lines=2) as (_, lines):
+        session, token = opened(lines[1])
+        async with session:
+            assert (await Page(session, token).get("/api/picture"))["topics"] == []
+
+
 async def test_the_command_waits_for_a_cluster():
     closed = ReservedPorts(1)
     bootstrap = f"127.0.0.1:{closed.numbers[0]}"

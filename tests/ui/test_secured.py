@@ -16,7 +16,7 @@ async def test_describe_is_enough_to_find_the_control_port_and_the_segments(tmp_
         await admin.create_acls([Acl("User:bob", "describe", *each) for each in resources])
         reader = ClusterReader(node.bootstrap, sasl_ssl("bob", "bob's"))
         try:
-            assert await reader._detect_minikafka()
+            assert await reader.detect_minikafka()
             assert await (await reader.find_partition("orders", 0)).segments()
         finally:
             await reader.close()

@@ -34,6 +34,32 @@ export async function poll(path) {
   return answers.get(path).value;
 }
 
+/** A value that the page polls without waiting for it, because a silent node can delay it for seconds. */
+export class Polled {
+  /** The latest answer; it stays after an error. */
+  value = null;
+  error = null;
+  #onChange;
+  #pending = null;
+
+  constructor(onChange) {
+    this.#onChange = onChange;
+  }
+
+  /** Request the value, unless a request for this path is pending. The answer to an earlier path is dropped. */
+  async update(path) {
+    if (this.#pending?.path === path) return;
+    const pending = { path };
+    this.#pending = pending;
+    const [value, error] = await poll(path).then((found) => [found, null], (reason) => [this.value, reason]);
+    if (this.#pending !== pending) return;
+    const previous = this.value;
+    const isNew = value !== previous || error !== this.error;
+    [this.value, this.error, this.#pending] = [value, error, null];
+    if (isNew) this.#onChange(previous);
+  }
+}
+
 /** Send a change with the token. */
 export async function send(method, path, body) {
   return JSON.parse(await request(method, path, JSON.stringify(body ?? {})));

@@ -1,9 +1,11 @@
 // The texts of the page in the reader's language, and numbers and times in its format.
 
 import en from "./texts/en.js";
+import enCluster from "./texts/en.cluster.js";
 import ko from "./texts/ko.js";
+import koCluster from "./texts/ko.cluster.js";
 
-const TEXTS = { en, ko };
+const TEXTS = { en: { ...en, ...enCluster }, ko: { ...ko, ...koCluster } };
 const KEY = "minikafka.language";
 const UNITS = ["B", "kB", "MB", "GB", "TB"];
 const SPANS = [["days", 86_400], ["hours", 3600], ["minutes", 60]];

@@ -1,10 +1,10 @@
-// Buttons for clusters that `minikafka cluster` has started: they stop, pause, start and add nodes, and
-// cut the links between them.
+// The states of nodes, and buttons for clusters that `minikafka cluster` has started: they stop, pause and
+// start nodes, and cut the links between them.
 
 import { path, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { report } from "../parts.js";
+import { report, state } from "../parts.js";
 
 const MAX_LINKS = 10;
 const ACTIONS = { running: ["kill", "pause"], paused: ["resume", "kill"], unavailable: ["start"] };
@@ -80,4 +80,23 @@ export async function changeNode(node, action, app, onChange = () => {}) {
   app.redraw();
   onChange();
   await app.reload();
+}
+
+/** Whether a controller runs. One that is not a broker is not among the nodes. */
+export function hasController(cluster) {
+  const { nodes, controller_id: controller } = cluster;
+  return controller !== null && countVoters(cluster).areEnough
+    && !nodes.some(({ id, state: found }) => id === controller && found !== "running");
+}
+
+/** Return a badge if the node is the controller. */
+export function controllerBadge(node, cluster) {
+  return node.id === cluster.controller_id && hasController(cluster)
+    && h("span", { class: "badge role", title: t("controllerMeaning") }, t("controller"));
+}
+
+/** Return whether the node runs, with a sign. */
+export function nodeState(node) {
+  const kind = node.state === "running" ? "ok" : node.state === "paused" ? "warning" : "error";
+  return state(kind, t(`state.${node.state}`) ?? node.state);
 }

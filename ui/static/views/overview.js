@@ -1,22 +1,27 @@
-// The nodes of the cluster, its problems, and those of its queues.
+// The first page, with the picture of the cluster and its problems, and the page of a node.
 
-import { path, poll, send } from "../api.js";
+import { Polled, path, poll, send } from "../api.js";
+import { ClusterPicture } from "../cluster/picture.js";
+import { legend, topicsOf } from "../cluster/replicas.js";
+import { Selection } from "../cluster/selection.js";
 import { h } from "../dom.js";
 import { number, t } from "../language.js";
 import { facts, report, sentence, state } from "../parts.js";
 import { configTable } from "./configs.js";
-import { allLinks, canControl, countVoters, nodeActions } from "./nodes.js";
+import { allLinks, canControl, controllerBadge, hasController, nodeState } from "./nodes.js";
 import { queueLink, queueWarnings } from "./queues.js";
 
 const MAX_QUEUE_WARNINGS = 5;
+/** The nodes answer several requests for each queue or group, so many of them are read less often. */
+const [PAUSE_PER_QUEUE_MS, MAX_PAUSE_MS] = [100, 60_000];
 
 /** The first page. */
 export class OverviewView {
   #app;
   #isAdding = false;
-  /** The answer of /api/queues, or its error. */
-  #queues = [];
-  #isReading = false;
+  #picture;
+  #queues;
+  #queuesReadMs = 0;
 
   get title() {
     return t("overview");
@@ -24,17 +29,24 @@ export class OverviewView {
 
   constructor(app) {
     this.#app = app;
+    this.#picture = new ClusterPicture(app);
+    this.#queues = new Polled(app.redraw);
   }
 
-  /** The page does not wait for the queues: they take long while a node does not answer. */
   async load() {
-    if (this.#isReading) return;
-    this.#isReading = true;
-    poll("/api/queues").catch((error) => error).then((found) => {
-      const isNew = found !== this.#queues;
-      [this.#queues, this.#isReading] = [found, false];
-      if (isNew) this.#app.redraw();
-    });
+    // The queues come second, because hundreds of them would delay the picture.
+    this.#picture.load().then(() => this.#loadQueues());
+  }
+
+  #loadQueues() {
+    const pauseMs = Math.min((this.#queues.value?.length ?? 0) * PAUSE_PER_QUEUE_MS, MAX_PAUSE_MS);
+    if (performance.now() < this.#queuesReadMs + pauseMs) return;
+    this.#queuesReadMs = performance.now();
+    this.#queues.update("/api/queues");
+  }
+
+  close() {
+    this.#picture.close();
   }
 
   render() {
@@ -50,13 +62,11 @@ export class OverviewView {
           ? problems.map((each) => h("p", null, state("warning", each)))
           : h("p", null, state("ok", t("allWell", cluster.nodes.length))),
         this.#queueProblems(problems.length > 0).map((each) => h("p", null, state("warning", each)))),
-      h("section", null,
-        h("div", { class: "title" },
-          h("h2", null, t("nodes")),
-          canControl(cluster) && h("button", { disabled: this.#isAdding, onclick: () => this.#add() },
-            t(this.#isAdding ? "addingNode" : "addNode"))),
-        h("div", { class: "cards" }, cluster.nodes.map((node) => this.#card(node, cluster))),
-        canControl(cluster) && allLinks(this.#app)),
+      this.#picture.render(),
+      canControl(cluster) && h("section", { key: "nodes", class: "bar between" },
+        allLinks(this.#app),
+        h("button", { disabled: this.#isAdding, onclick: () => this.#add() },
+          t(this.#isAdding ? "addingNode" : "addNode"))),
       h("section", { class: "invitation" },
         h("h2", null, t(isSingle ? "singleInvitation" : "liveInvitation")),
         h("p", null, isSingle ? t("singleInvitationText") : t("liveInvitationText", canControl(cluster))),
@@ -68,8 +78,8 @@ export class OverviewView {
 
   /** A problem of the cluster explains why the queues cannot be read. */
   #queueProblems(hasOthers) {
-    if (this.#queues instanceof Error) return hasOthers ? [] : [h("a", { href: "#/queues" }, t("queuesUnknown"))];
-    const all = this.#queues.flatMap((queue) => queueWarnings(queue).map((text) => queueLink(queue, text)));
+    if (this.#queues.error) return hasOthers ? [] : [h("a", { href: "#/queues" }, t("queuesUnknown"))];
+    const all = (this.#queues.value ?? []).flatMap((queue) => queueWarnings(queue).map((text) => queueLink(queue, text)));
     const more = all.length - MAX_QUEUE_WARNINGS;
     return more > 0 ? [...all.slice(0, -more), h("a", { href: "#/queues" }, t("moreQueueWarnings", more))] : all;
   }
@@ -81,26 +91,15 @@ export class OverviewView {
     this.#isAdding = false;
     this.#app.reload();
   }
-
-  #card(node, cluster) {
-    return h("article", { class: "card", key: node.id },
-      h("h3", null, h("a", { href: path`#/nodes/${node.id}` }, t("node", node.id))),
-      h("p", null, nodeState(node), controllerBadge(node, cluster)),
-      facts(
-        [t("address"), node.host ? `${node.host}:${node.port}` : "–"],
-        [t("leads"), withInternal(node.leads, node.internal_leads)],
-        [t("replicas"), withInternal(node.replicas, node.internal_replicas)],
-      ),
-      nodeActions(node, this.#app));
-  }
 }
 
-/** One node with its configs. */
+/** One node with its replicas and its configs. */
 export class NodeView {
   #app;
   #id;
   #configs;
   #rows;
+  #selection;
 
   get title() {
     return t("node", this.#id);
@@ -110,19 +109,33 @@ export class NodeView {
     this.#app = app;
     this.#id = id;
     this.#configs = configTable("broker", id, app);
+    this.#selection = new Selection(app, app.redraw, id);
   }
 
   async load() {
+    this.#selection.load();
     this.#rows = await poll(path`/api/configs/broker/${this.#id}`);
     return this.#rows ?? "denied";
   }
 
   render() {
-    const node = this.#app.cluster?.nodes.find((each) => String(each.id) === this.#id);
+    const { cluster } = this.#app;
+    const node = cluster?.nodes.find((each) => String(each.id) === this.#id);
     return [
       h("p", { class: "path" }, h("a", { href: "#/overview" }, t("overview"))),
       h("h1", null, t("node", this.#id)),
-      node && h("p", null, nodeState(node)),
+      node && h("section", { key: "replicas" },
+        h("p", null, nodeState(node), controllerBadge(node, cluster)),
+        facts(
+          [t("address"), node.host ? `${node.host}:${node.port}` : "–"],
+          [t("leads"), withInternal(node.leads, node.internal_leads)],
+          [t("replicas"), withInternal(node.replicas, node.internal_replicas)],
+        ),
+        h("div", { class: "title" }, h("h2", null, t("replicas")), this.#selection.controls()),
+        h("figure", { class: "cluster of-node" },
+          this.#selection.notes(),
+          topicsOf(node, this.#selection.partitions, cluster),
+          legend(cluster))),
       h("h2", null, t("configs")),
       this.#rows !== undefined && this.#configs(this.#rows),
     ];
@@ -145,23 +158,4 @@ function problemsOf(cluster) {
     ...problems.map(sentence),
     ...links.map(([from, to]) => t("linkIsCut", from, to)),
   ].filter(Boolean);
-}
-
-/** Whether a controller runs. One that is not a broker is not among the nodes. */
-export function hasController(cluster) {
-  const { nodes, controller_id: controller } = cluster;
-  return controller !== null && countVoters(cluster).areEnough
-    && !nodes.some(({ id, state: found }) => id === controller && found !== "running");
-}
-
-/** Return a badge if the node is the controller. */
-export function controllerBadge(node, cluster) {
-  return node.id === cluster.controller_id && hasController(cluster)
-    && h("span", { class: "badge role", title: t("controllerMeaning") }, t("controller"));
-}
-
-/** Return whether the node runs, with a sign. */
-export function nodeState(node) {
-  const kind = node.state === "running" ? "ok" : node.state === "paused" ? "warning" : "error";
-  return state(kind, t(`state.${node.state}`) ?? node.state);
 }

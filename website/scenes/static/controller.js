@@ -3,8 +3,7 @@
 import { h } from "./ui/dom.js";
 import { t } from "./ui/language.js";
 import { EventsView, eventItem } from "./ui/views/events.js";
-import { allLinks, countVoters, nodeActions } from "./ui/views/nodes.js";
-import { controllerBadge, hasController, nodeState } from "./ui/views/overview.js";
+import { allLinks, controllerBadge, countVoters, hasController, nodeActions, nodeState } from "./ui/views/nodes.js";
 
 const SHOWN_EVENTS = 6;
 const STILL = {

@@ -1,0 +1,213 @@
+"""The content of the cluster's picture: partitions with their replicas and segments, and groups.
+
+A picture has at most MAX_PARTITIONS partitions and MAX_GROUPS groups, so the number of its requests
+does not grow with the cluster. Their responses can still be long. The longer one is, the longer it
+is reused: a small cluster is drawn without delay, and a large one is not kept busy.
+"""
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Final, NamedTuple, Self
+
+from ..client.admin import GroupDescription
+from ..client.administration.positions import Positions, find_group, is_share_group, read_positions
+from ..client.cluster import Cluster, Partition, Segment
+from ..protocol.topic_partition import TopicPartition
+from ..tasks.formats.names import is_delay_name
+from .group_rows import Ends, described_group
+from .reading import (
+    EMPTY,
+    PART_TIMEOUT_S,
+    ClusterReader,
+    Fields,
+    Groups,
+    id_of,
+    is_hidden,
+    or_nothing,
+)
+
+MAX_PARTITIONS: Final = 12
+MAX_GROUPS: Final = 4
+MAX_SEGMENTS: Final = 3
+"""The most segments drawn of a replica: the oldest one, and the newest ones."""
+AGE_PER_ITEM_S: Final = 0.02
+"""How long a response is reused for each segment, group or committed offset in it."""
+MAX_AGE_S: Final = 30.0
+
+
+class Selection(NamedTuple):
+    """The partitions to draw: one page of those that match `topic` and `node`."""
+
+    topic: str | None = None
+    node: int | None = None
+    with_internal: bool = False
+    page: int = 0
+
+    @classmethod
+    def parse(cls, query: Mapping[str, str]) -> Self:
+        """Read the parameters `topic`, `node`, `internal=true` and `page`; raises ValueError."""
+        node, page = _number(query, "node"), _number(query, "page")
+        return cls(query.get("topic") or None, node, query.get("internal") == "true", page or 0)
+
+    def topics_in(self, cluster: Cluster) -> list[str]:
+        """Return the topics that the reader can choose from, with the internal ones last."""
+        topics = sorted(cluster.topics.values(), key=is_hidden)
+        return [each.name for each in topics if self.with_internal or not is_hidden(each)]
+
+    def partitions_in(self, cluster: Cluster) -> tuple[list[Partition], Fields]:
+        """Return the partitions of the page, and its position among all that match.
+
+        Topics can be deleted while they are shown. So an unknown topic selects all topics, and a
+        page beyond the end selects the last one.
+        """
+        topics, names = cluster.topics, self.topics_in(cluster)
+        chosen = self.topic if self.topic in names else None
+        matching = [
+            each
+            for name in ([chosen] if chosen else names)
+            for each in topics[name].partitions
+            if self.node is None or self.node in each.replicas
+        ]
+        page = min(self.page, max(len(matching) - 1, 0) // MAX_PARTITIONS)
+        first = page * MAX_PARTITIONS
+        position = {"topic": chosen, "page": page, "first": first, "total": len(matching)}
+        return matching[first : first + MAX_PARTITIONS], position
+
+
+class PictureReader:
+    """Reads the partitions and their groups separately, so that neither delays the other."""
+
+    def __init__(self, reader: ClusterReader) -> None:
+        self._reader = reader
+
+    async def describe_partitions(self, selection: Selection) -> Fields:
+        """Return the selected partitions; the `log` of a replica is None unless it is reported."""
+        has_segments = await self._reader.detect_minikafka()
+        cluster = await self._reader.fresh()
+        partitions, position = selection.partitions_in(cluster)
+        topics = cluster.topics
+        rows = [
+            _partition_row(each)
+            | {"topic_id": id_of(topics[each.topic]), "is_internal": is_hidden(topics[each.topic])}
+            for each in partitions
+        ]
+        asked = {e.id for e in cluster.brokers if has_segments and selection.node in (None, e.id)}
+        logs = [
+            self._add_log(partition, replica)
+            for partition, row in zip(partitions, rows, strict=True)
+            for replica in row["replicas"]
+            if replica["node"] in asked
+        ]
+        ends, _ = await asyncio.gather(self._ends_of(partitions), asyncio.gather(*logs))
+        for row in rows:
+            found = ends.get(TopicPartition(row["topic"], row["index"]))
+            row |= {"start": found and found.start, "end": found and found.high_watermark}
+        return position | {"topics": selection.topics_in(cluster), "partitions": rows}
+
+    async def describe_groups(self, selection: Selection) -> Fields:
+        """Return the first `groups` of the selected partitions, and how many are `left_out`."""
+        reader = self._reader
+        listed = await reader.shared("group positions", reader.find_groups, _age_of_groups_s)
+        partitions, _ = selection.partitions_in(await reader.fresh())
+        names = {TopicPartition(each.topic, each.index) for each in partitions}
+        known, possible = _candidates(listed, names, selection.with_internal)
+        ends = await self._ends_of(partitions)
+        found = await asyncio.gather(
+            *(
+                or_nothing(self._describe_group(each, names, ends), 2 * PART_TIMEOUT_S)
+                for each in (*known[:MAX_GROUPS], *possible[:MAX_GROUPS])
+            )
+        )
+        groups = sorted(filter(None, found), key=lambda e: (e["state"] == EMPTY, e["group_id"]))
+        shown, total = groups[:MAX_GROUPS], len({*known, *(each["group_id"] for each in groups)})
+        return {"groups": shown, "left_out": total - len(shown)}
+
+    async def _ends_of(self, partitions: Sequence[Partition]) -> Ends:
+        request = partial(self._reader.offsets_of, partitions)
+        return await self._reader.shared(f"offsets of {partitions}", request, lambda _: 0)
+
+    async def _add_log(self, partition: Partition, replica: Fields) -> None:
+        segments = await self._reader.shared(
+            f"segments of {partition} on {replica['node']}",
+            lambda: or_nothing(partition.segments(replica["node"]), PART_TIMEOUT_S),
+            lambda found: _age_s(len(found or ())),
+        )
+        replica["log"] = _log(segments) if segments else None
+
+    async def _describe_group(
+        self, group_id: str, names: set[TopicPartition], ends: Ends
+    ) -> Fields | None:
+        """Return a group with only these partitions; None if it reads none of them."""
+        group, positions = await self._reader.shared(
+            f"group {group_id}",
+            partial(self._read_group, group_id),
+            lambda found: _age_s(len(found[1])),
+        )
+        found = described_group(group_id, group, positions, ends, ())
+        rows = [each for each in found["partitions"] if (each["topic"], each["partition"]) in names]
+        return found | {"partitions": rows} if rows else None
+
+    async def _read_group(self, group_id: str) -> tuple[GroupDescription | None, Positions]:
+        _, admin = await self._reader.connect()
+        group = await find_group(admin, group_id)
+        return group, await read_positions(admin, group_id, is_share_group(group))
+
+
+def _candidates(
+    groups: Groups, names: set[TopicPartition], with_internal: bool
+) -> tuple[list[str], list[str]]:
+    """Return the groups with offsets in these partitions, and the other groups that have members.
+
+    The latter may read the partitions without having committed yet. That is most likely for a group
+    without any offsets, so those come first.
+    """
+    known: list[str] = []
+    possible: list[str] = []
+    for group_id, (group, positions) in sorted(groups.items()):
+        if is_delay_name(group_id) and not with_internal:
+            continue
+        if not names.isdisjoint(positions):
+            known.append(group_id)
+        elif group.state != EMPTY:
+            possible.append(group_id)
+    known.sort(key=lambda group_id: groups[group_id][0].state == EMPTY)
+    possible.sort(key=lambda group_id: bool(groups[group_id][1]))
+    return known, possible
+
+
+def _partition_row(partition: Partition) -> Fields:
+    return {
+        "topic": partition.topic,
+        "index": partition.index,
+        "leader": partition.leader,
+        "replicas": [
+            {"node": each, "is_in_sync": each in partition.in_sync_replicas, "log": None}
+            for each in partition.replicas
+        ],
+    }
+
+
+def _log(segments: Sequence[Segment]) -> Fields:
+    """Return the segments to draw, and how many are `left_out` after the first one."""
+    left_out = max(len(segments) - MAX_SEGMENTS, 0)
+    rows = [
+        {"from": e.base_offset, "to": e.next_offset, "name": e.name, "size_bytes": e.size_bytes}
+        for e in (segments[0], *segments[1 + left_out :])
+    ]
+    return {"segments": rows, "left_out": left_out}
+
+
+def _age_of_groups_s(groups: Groups) -> float:
+    return _age_s(sum(1 + len(positions) for _, positions in groups.values()))
+
+
+def _age_s(items: int) -> float:
+    return min(items * AGE_PER_ITEM_S, MAX_AGE_S)
+
+
+def _number(query: Mapping[str, str], name: str) -> int | None:
+    text = query.get(name)
+    if text and not text.isdecimal():
+        raise ValueError(f"{name} must be a number from 0, not {text!r}")
+    return int(text) if text else None

@@ -1,0 +1,96 @@
+// The picture of the whole cluster.
+//
+//   producers.js ──> replicas.js ──> consumers.js     its three parts, with the arrows of wires.js
+//   selection.js                                      which partitions it shows
+//   changes.js                                        the sentences below it
+//   experiments.js                                    "Try it"
+
+import { Polled } from "../api.js";
+import { h } from "../dom.js";
+import { t } from "../language.js";
+import { canControl } from "../views/nodes.js";
+import { groupChanges, partitionChanges } from "./changes.js";
+import { consumers } from "./consumers.js";
+import { Experiments } from "./experiments.js";
+import { Producers, keyMark } from "./producers.js";
+import { countRows, legend, nodeBox } from "./replicas.js";
+import { Selection } from "./selection.js";
+import { drawWires, measureWires, partitionName } from "./wires.js";
+
+const MAX_CHANGES = 6;
+
+/** A part of a view, with the same methods; see `App`. */
+export class ClusterPicture {
+  #app;
+  #selection;
+  #groups;
+  #producers;
+  #experiments;
+  #wires = [];
+  /** The latest changes, newest first, each as { id, text }. */
+  #changes = [];
+
+  constructor(app) {
+    this.#app = app;
+    this.#selection = new Selection(app, (previous) => {
+      this.#producers.notice(this.#selection.partitions);
+      this.#announce(partitionChanges(previous?.partitions ?? [], this.#selection.partitions));
+    });
+    this.#groups = new Polled((previous) => {
+      this.#announce(groupChanges(previous?.groups ?? [], this.#groups.value?.groups ?? []));
+    });
+    this.#producers = new Producers(({ topic, partition, offset, key }) => {
+      this.#announce([["change.write", partitionName(topic, partition), offset, key]]);
+      this.load();
+    });
+    this.#experiments = new Experiments(app, this.#selection, this.#producers);
+    addEventListener("resize", this.#measure);
+  }
+
+  /** Return when the partitions are there. The groups follow, because finding them can take much longer. */
+  async load() {
+    this.#experiments.load();
+    await this.#selection.load();
+    this.#groups.update(`/api/picture/groups?${this.#selection.query}`);
+  }
+
+  close() {
+    removeEventListener("resize", this.#measure);
+  }
+
+  render() {
+    const { cluster } = this.#app;
+    const { partitions } = this.#selection;
+    const style = { "--nodes": Math.max(cluster.nodes.length, 1), "--rows": countRows(partitions) };
+    queueMicrotask(this.#measure);
+    return h("section", { key: "picture", "aria-label": t("cluster.picture") },
+      canControl(cluster) && this.#experiments.render(),
+      h("div", { class: "bar between" }, cluster.can_write && this.#producers.form(partitions), this.#selection.controls()),
+      h("figure", { class: "cluster" },
+        this.#selection.notes(),
+        h("div", { class: "pan" }, h("div", { class: "grid", style },
+          this.#producers.render(partitions),
+          h("h3", { key: "title", class: "brace" }, t("cluster.title", cluster.nodes.length)),
+          cluster.nodes.map((node) => nodeBox(node, partitions, this.#app)),
+          consumers(this.#groups, partitions),
+          drawWires(this.#wires))),
+        legend(cluster, [keyMark("a"), "own"], [h("span", { class: "lag late" }, t("cluster.lag", 2)), "lag"])),
+      h("div", { class: "changes", role: "log" }, this.#changes.map(({ id, text }) => h("p", { key: id }, t(...text)))),
+      h("p", { class: "quiet small" }, t(cluster.is_minikafka === false ? "cluster.noSegments" : "cluster.retention")));
+  }
+
+  #announce(texts) {
+    for (const text of texts) this.#changes.unshift({ id: (this.#changes[0]?.id ?? 0) + 1, text });
+    this.#changes.splice(MAX_CHANGES);
+    this.#app.redraw();
+  }
+
+  /** Draw the arrows again if their boxes have moved. Arrows take no room, so this ends after one round. */
+  #measure = () => {
+    const grid = document.querySelector(".cluster .grid");
+    const wires = grid ? measureWires(grid) : [];
+    if (JSON.stringify(wires) === JSON.stringify(this.#wires)) return;
+    this.#wires = wires;
+    this.#app.redraw();
+  };
+}

@@ -1,0 +1,114 @@
+// The middle of the picture: nodes contain topics, topics contain replicas, and replicas contain segments.
+//
+// `partitions` are those of /api/picture. All nodes share the rows of one grid, so the replicas of a partition
+// are side by side.
+
+import { path } from "../api.js";
+import { h } from "../dom.js";
+import { number, size, t } from "../language.js";
+import { nameLink } from "../parts.js";
+import { controllerBadge, nodeActions, nodeState } from "../views/nodes.js";
+import { keyMark, ownRecords } from "./producers.js";
+import { partitionName } from "./wires.js";
+
+/** Of a segment with more offsets, only the last ones get a cell each. */
+const MAX_CELLS = 8;
+const SIGNS = { leader: "★ ", follower: "", behind: "▲ ", offline: "✕ " };
+
+/** The rows of the grid: a node's heading and its buttons, and one for each topic and each partition. */
+export function countRows(partitions) {
+  return 2 + byTopic(partitions).size + partitions.length;
+}
+
+/** Draw a node with all that it stores of these partitions. */
+export function nodeBox(node, partitions, app) {
+  return h("article", { key: node.id, class: `node ${node.state}`, "data-node": node.id },
+    h("header", null,
+      h("h3", null, h("a", { href: path`#/nodes/${node.id}` }, t("node", node.id))),
+      controllerBadge(node, app.cluster),
+      nodeState(node)),
+    topicsOf(node, partitions, app.cluster),
+    h("footer", { key: "footer" }, h("small", null, node.host && `${node.host}:${node.port}`), nodeActions(node, app)));
+}
+
+/** Draw the topics of a node. A replica that the node lacks leaves its row empty. */
+export function topicsOf(node, partitions, cluster) {
+  return [...byTopic(partitions)].map(([name, rows]) => {
+    const replicas = rows.map((each, index) => replicaBox(node, each, cluster, index + 2));
+    return h("section", { key: `topic ${name}`, class: "topic", style: { "--span": rows.length + 1 } },
+      replicas.some(Boolean) && [h("h4", null, h("small", null, t("topic")), " ", nameLink("topics", name)), replicas]);
+  });
+}
+
+function byTopic(partitions) {
+  return Map.groupBy(partitions, (each) => each.topic);
+}
+
+function replicaBox(node, partition, cluster, row) {
+  const replica = partition.replicas.find((each) => each.node === node.id);
+  if (!replica) return null;
+  const { topic, index } = partition;
+  const role = roleOf(node, replica, partition);
+  return h("a", {
+    key: index,
+    class: `replica ${role}`,
+    style: { "--row": row },
+    href: cluster.is_minikafka ? path`#/live/${topic}/${index}` : path`#/topics/${topic}/partitions`,
+    "data-partition": partitionName(topic, index),
+  },
+  h("span", { class: "heading" }, h("b", null, t("cluster.partition", index)), " ", roleLabel(role)),
+  role !== "offline" && replica.log
+    ? segmentsOf(replica, partition)
+    : role === "leader" && partition.end !== null
+      && h("small", null, `${t("offsets")}: ${offsetRange(partition.start, partition.end)}`));
+}
+
+function roleOf(node, replica, partition) {
+  if (node.state !== "running") return "offline";
+  if (partition.leader === node.id) return "leader";
+  return replica.is_in_sync ? "follower" : "behind";
+}
+
+function roleLabel(role) {
+  return h("span", { class: "duty" }, h("span", { "aria-hidden": "true" }, SIGNS[role]), t(`cluster.${role}`));
+}
+
+function segmentsOf({ log, is_in_sync: isInSync }, partition) {
+  // A replica that is out of sync may have other records at the offsets that the page has written.
+  const own = isInSync ? ownRecords(partition) : [];
+  const [oldest, ...newest] = log.segments.map((each) => segmentBox(each, each === log.segments.at(-1), own));
+  const gap = log.left_out > 0
+    && h("small", { key: "gap", title: t("cluster.moreSegments", log.left_out) }, `+${number(log.left_out)}`);
+  return h("span", { class: "segments" }, oldest, gap, newest);
+}
+
+function segmentBox({ from, to, name, size_bytes: bytes }, isActive, own) {
+  const cell = (offset) => {
+    const record = own.find((each) => each.offset === offset);
+    return record ? keyMark(record.key, `own ${offset}`) : h("i", { key: offset });
+  };
+  const isLong = to - from > MAX_CELLS;
+  const first = isLong ? to - MAX_CELLS / 2 : from;
+  return h("span", { key: from, class: isActive ? "segment active" : "segment", title: `${name} · ${size(bytes)}` },
+    h("span", { class: "cells", "aria-hidden": "true" },
+      isLong && h("i", { key: "many", class: "many" }),
+      Array.from({ length: to - first }, (_, index) => cell(first + index))),
+    h("span", { class: "range" }, offsetRange(from, to)));
+}
+
+function offsetRange(from, to) {
+  if (from === to) return t("cluster.empty", from);
+  return to - from === 1 ? number(from) : `${number(from)}–${number(to - 1)}`;
+}
+
+/** Explain the shapes; `more` are further pairs of a sample and the name of its text. */
+export function legend(cluster, ...more) {
+  const segment = (kind) => h("span", { class: kind }, h("span", { class: "cells" }, h("i"), h("i")));
+  const entries = [
+    ...Object.keys(SIGNS).map((role) => [h("span", { class: `sample ${role}` }, roleLabel(role)), role]),
+    ...(cluster.is_minikafka ? [[segment("segment"), "segment"], [segment("segment active"), "active"]] : []),
+    ...more,
+  ];
+  return h("figcaption", { key: "legend" }, h("ul", { class: "legend", "aria-label": t("cluster.legend") },
+    entries.map(([sample, name]) => h("li", null, sample, t(`legend.${name}`)))));
+}

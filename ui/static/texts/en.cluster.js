@@ -1,0 +1,83 @@
+// English, for the picture of the cluster.
+
+const format = (value) => value?.toLocaleString("en") ?? "–";
+const count = (value, noun) => `${format(value)} ${noun}${value === 1 ? "" : "s"}`;
+
+export default {
+  "cluster.picture": "Picture of the cluster",
+  "cluster.title": (nodes) => `Cluster of ${count(nodes, "broker")}`,
+  "cluster.choice": "Topics in the picture",
+  "cluster.allTopics": (topics) => `All ${format(topics)} topics`,
+  "cluster.leftOut": (shown, total, page) => (
+    `Page ${page} shows ${shown} of ${format(total)} partitions, and leaves out ${format(total - shown)}.`
+  ),
+  "cluster.outdated": "The picture cannot be updated:",
+  "cluster.noReplicas": "This node stores no replica of the chosen topics.",
+  "cluster.retention": "Retention deletes whole segments, oldest first. Brokers check it only every few minutes (5 by default).",
+  "cluster.noSegments": "This cluster does not report its segments, so the picture ends at the partitions.",
+
+  // Replicas
+  "cluster.partition": (index) => `Partition ${index}`,
+  "cluster.leader": "leader",
+  "cluster.follower": "follower",
+  "cluster.behind": "out of sync",
+  "cluster.offline": "offline",
+  "cluster.empty": (next) => (next ? `next: ${format(next)}` : "empty"),
+  "cluster.moreSegments": (more) => `${count(more, "more segment")}`,
+
+  // Producers and consumers
+  "cluster.key": "key",
+  "cluster.noKey": "no key",
+  "cluster.lastOffset": (offset) => `last offset ${format(offset)}`,
+  "cluster.others": "Other producers",
+  "cluster.othersText": (partitions) => `have written to ${count(partitions, "partition")}`,
+  "cluster.noProducers": "New writes appear here.",
+  "cluster.group": "Group",
+  "cluster.lag": (lag) => `lag ${format(lag)}`,
+  "cluster.idle": "idle",
+  "cluster.surplus": (members, partitions) => (
+    `${format(members)} members, but only ${count(partitions, "partition")}. A partition goes to one member.`
+  ),
+  "cluster.noPartition": "The group has assigned it no partition.",
+  "cluster.waiting": "waits for the rebalance",
+  "cluster.unassigned": "Not assigned:",
+  "cluster.noGroups": "Groups that read these partitions appear here.",
+  "cluster.groupsUnknown": "The groups cannot be read at present.",
+  "cluster.moreGroups": (more) => `${count(more, "group")} not shown`,
+  "cluster.moreMembers": (more) => `${count(more, "member")} not shown`,
+  "cluster.morePartitions": (more) => `${count(more, "partition")} not shown`,
+
+  "cluster.legend": "Legend",
+  "legend.leader": "serves writes and reads",
+  "legend.follower": "keeps a copy, in sync",
+  "legend.behind": "its copy may lack records",
+  "legend.offline": "its node does not respond",
+  "legend.segment": "segment: a file, with its offsets",
+  "legend.active": "active segment: gets new records",
+  "legend.own": "a record written here, by key",
+  "legend.lag": "records after the group's commit",
+
+  "change.write": (name, offset, key) => (
+    `The record ${key ? `with the key “${key}”` : "without a key"} is in partition ${name}, at offset ${format(offset)}.`
+  ),
+  "change.roll": (name, offset) => `Partition ${name} has rolled: a new segment begins at offset ${format(offset)}.`,
+  "change.delete": (name, offset) => `Partition ${name} has deleted its segments before offset ${format(offset)}.`,
+  "change.leader": (name, node) => `Node ${node} is the new leader of partition ${name}.`,
+  "change.noLeader": (name) => `Partition ${name} has no leader, so it cannot be written or read.`,
+  "change.rebalance": (group, members) => `Group ${group} has rebalanced, and has ${count(members, "member")}.`,
+
+  "try.keys": "Keys choose partitions",
+  "try.keys.text":
+    "Write the same keys several times, and then one of your own. The producer hashes the key, so a key always goes to "
+    + "the same partition, where its records stay in order. Here, a segment is full after about four records. From a "
+    + "partition's fourth segment on, retention deletes the oldest, but it is checked only every few minutes.",
+  "try.members": "More members than partitions",
+  "try.members.text":
+    "Add members until there are four. A group gives each partition to one member, so the fourth is idle. Stop a "
+    + "member, and the idle one gets a partition. Then stop them all, write records, and watch the lag grow.",
+  "try.writeKeys": (keys) => `Write ${keys.join(", ")}`,
+  "try.addMember": "Add a member",
+  "try.stopMember": "Stop a member",
+  "try.end": "End, and delete its topic",
+  "try.busy": "Working …",
+};
