@@ -23,6 +23,7 @@ from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
 from ..protocol.topic_partition import TopicPartition
 from ..tasks.admin.admin import QueueAdmin
+from ..tasks.formats.retention import retention_warnings
 from .reading import CLIENT_ID, ClusterReader, Fields
 
 REQUEST_TIMEOUT_MS: Final = 10_000
@@ -148,7 +149,10 @@ class ClusterChanger:
         return {"group_id": group}
 
     async def change_configs(self, resource: ConfigResource, body: Fields) -> Fields:
-        """Set the configs in the body; null restores the default."""
+        """Set the configs in the body; null restores the default.
+
+        The result has `warnings` if the new values can delete jobs.
+        """
         changes = [
             ConfigChange(name, value)
             if value is not None
@@ -157,7 +161,10 @@ class ClusterChanger:
         ]
         async with await self.new_admin() as admin:
             await admin.incremental_alter_configs({resource: changes})
-        return {"changed": [each.name for each in changes]}
+        result: Fields = {"changed": [each.name for each in changes]}
+        if warnings := retention_warnings(resource.name, body):
+            result["warnings"] = warnings
+        return result
 
     async def new_admin(self) -> AdminClient:
         """Return a client for one change, which the caller starts and closes."""

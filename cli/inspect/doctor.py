@@ -258,7 +258,10 @@ def _files_of_root(data_dir: str) -> Iterator[Finding]:
 def _disk_space(directory: str) -> Finding:
     total_bytes, _, free_bytes = shutil.disk_usage(directory)
     sentence = f"{_size(free_bytes)} of {_size(total_bytes)} free for {directory}"
-    remedy = "free some space, or lower retention.ms and retention.bytes"
+    remedy = (
+        "free some space, or lower retention.bytes for topics of events; do not limit the topics "
+        "of task queues or delayed jobs, which would lose waiting jobs"
+    )
     if free_bytes < FULL_BYTES:
         return bad("disk space", f"{sentence}: {remedy}")
     if free_bytes < min(LOW_SPACE_BYTES, total_bytes) or free_bytes < LOW_SPACE_SHARE * total_bytes:

@@ -133,3 +133,15 @@ async def test_wrong_fields_are_named(page, path, body, reason):
     status, value = await page.request("POST", path, body)
     assert status == 400
     assert reason in value["error"]
+
+
+async def test_a_retention_limit_for_jobs_is_set_with_a_warning(page):
+    await page.request("POST", "/api/topics", {"name": "minikafka-queue.limited"})
+    path = "/api/configs/topic/minikafka-queue.limited"
+    _, result = await page.request("PATCH", path, {"retention.ms": "1000"})
+    rows = {each["name"]: each for each in await page.get(path) if each["warning"]}
+    assert rows.keys() == {"retention.ms", "retention.bytes"}
+    assert rows["retention.ms"]["value"] == "1000"
+    assert result["warnings"] == [rows["retention.ms"]["warning"]]
+    unlimited = await page.request("PATCH", path, {"retention.ms": "-1"})
+    assert unlimited == (200, {"changed": ["retention.ms"]})

@@ -222,9 +222,14 @@ export async function report(change) {
   try {
     return (await change) ?? true;
   } catch (error) {
-    const message = create(h("div", { class: "message", role: "alert" }, state("error", sentence(error.message)),
-      h("button", { class: "plain", onclick: () => message.remove() }, t("close"))));
-    document.body.append(message);
+    showMessage("error", error.message);
     return null;
   }
+}
+
+/** Show an "error" or a "warning" of the server at the bottom of the page, until the reader closes it. */
+export function showMessage(kind, text) {
+  const message = create(h("div", { class: "message", role: "alert" }, state(kind, sentence(text)),
+    h("button", { class: "plain", onclick: () => message.remove() }, t("close"))));
+  document.body.append(message);
 }

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from minikafka import AdminClient, TopicPartition
+from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.network.metadata import PartitionInfo, TopicInfo
 from minikafka.testing.broker import Broker
 
@@ -232,3 +233,24 @@ def test_an_unknown_option_cannot_be_reset(on_broker: Command) -> None:
     outcome = on_broker("topic", "alter", "resets", "--delete-config", "retenton.ms")
     assert outcome.status == 1
     assert "mean 'retention.ms'" in outcome.err
+
+
+@pytest.mark.parametrize("topic", ["minikafka-queue.mail", delay_topic_of("orders")])
+def test_a_retention_limit_for_jobs_is_set_with_a_warning(on_broker: Command, topic: str) -> None:
+    for action, *change, config in (
+        ("create", "-c", "retention.ms=5000", "retention.ms"),
+        ("alter", "--delete-config", "retention.ms", "retention.ms"),
+        ("alter", "-c", "retention.bytes=0", "retention.bytes"),
+    ):
+        outcome = on_broker("topic", action, topic, *change)
+        assert outcome.status == 0
+        assert outcome.err.startswith(f"warning: a retention limit on topic {topic} deletes jobs")
+        assert outcome.err.endswith(f"set {config}=-1\n")
+    assert "retention.bytes=0" in on_broker("topic", "describe", topic).out
+    harmless = "-c", "retention.ms=-1", "-c", "segment.ms=700"
+    assert on_broker("topic", "alter", topic, *harmless).err == ""
+
+
+@pytest.mark.parametrize("topic", ["minikafka-queue.mail.done", "dlq.minikafka-queue.mail"])
+def test_jobs_that_have_ended_may_expire_without_a_warning(on_broker: Command, topic: str) -> None:
+    assert on_broker("topic", "create", topic, "-c", "retention.ms=5000").err == ""

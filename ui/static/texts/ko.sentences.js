@@ -196,6 +196,8 @@ export default {
   "dynamic default broker config": "모든 노드에서 변경됨",
 
   // Problems of the cluster
+  "a retention limit on topic {} deletes jobs that have not run yet; to keep them, set {}=-1":
+    "{1} 토픽에 보존 한도를 두면 아직 실행되지 않은 작업이 삭제됩니다. 작업을 유지하려면 {2}=-1로 설정하세요",
   "the cluster has no group '{}'": "클러스터에 {1} 그룹이 없습니다",
   "the cluster has no topic '{}'": "클러스터에 {1} 토픽이 없습니다",
   "reading topic '{}' timed out after {} s": "{1} 토픽을 {2}초 안에 읽지 못했습니다",

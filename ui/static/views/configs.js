@@ -3,7 +3,7 @@
 import { path, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { Table, ask, report, sentence, wrappable } from "../parts.js";
+import { Table, ask, report, sentence, showMessage, state, wrappable } from "../parts.js";
 
 /** Return a function that makes the table of such rows as /api/configs returns; null stands for a denial. */
 export function configTable(kind, name, app) {
@@ -35,12 +35,16 @@ export function configTable(kind, name, app) {
   ], app.redraw, (row) => `${row.name} ${row.value}`);
 
   async function change(row) {
+    const hint = row.warning ? state("warning", sentence(row.warning)) : t("emptyIsDefault");
     const answer = await ask(t("changeConfig", row.name), t("change"), [
-      { name: "value", label: t("value"), value: row.value ?? "", hint: t("emptyIsDefault") },
+      { name: "value", label: t("value"), value: row.value ?? "", hint },
     ]);
     if (!answer) return;
     const body = { [row.name]: answer.value === "" ? null : answer.value };
-    await report(send("PATCH", path`/api/configs/${kind}/${name}`, body).then(app.reload));
+    await report(send("PATCH", path`/api/configs/${kind}/${name}`, body).then(({ warnings = [] }) => {
+      for (const warning of warnings) showMessage("warning", warning);
+      return app.reload();
+    }));
   }
 
   // Configs that were chosen matter most.
