@@ -4,6 +4,7 @@ import asyncio
 
 from ..sim.machine import Machine
 from ..sim.names import ONE_DEAD_S
+from ..sim.starving import SLICES, Slices, starve
 from .world import NEAR_S, NetworkWorld
 
 CLAIMS_S = 3
@@ -19,6 +20,9 @@ def limits(pause_s: float) -> dict[str, float]:
 SHORT, CRASH, SILENCE = limits(2), limits(3), limits(10)
 DISTANCE = limits(10)
 """Each lost segment waits for its timeout here, whereas TCP often sends it again earlier."""
+STARVED = limits(6) | {"read": 10, "job": 20, "transaction": 20}
+"""A round trip between nodes takes up to a second, and jobs and transactions need several."""
+LAG_S = 8
 
 
 async def killed_process(world: NetworkWorld, victim: Machine) -> None:
@@ -95,6 +99,30 @@ async def hiccups(world: NetworkWorld, victim: Machine) -> None:
     world.change(world.node_links(), delay_s=NEAR_S)
 
 
+async def slow_nodes(world: NetworkWorld, victim: Machine, slices: Slices | None = None) -> None:
+    slices = slices or world.random.choice(SLICES)
+    async with world.within("slow nodes", STARVED):
+        starving = asyncio.create_task(starve(world.machines, slices, world.random))
+        await asyncio.sleep(30)
+    async with world.within("slow nodes", STARVED):
+        starving.cancel()
+        await asyncio.sleep(5)
+    await _return(world)
+
+
+async def lagging_name(world: NetworkWorld, victim: Machine) -> None:
+    """The name of a node leads to another node for a while, and its connections break."""
+    async with world.within("lagging name", limits(LAG_S + 5)):
+        world.names.addresses[victim.name] = [world.random.choice(world.others(victim)).host]
+        for source, target in world.node_links() + world.client_links():
+            if target == victim.host:
+                world.network.reset(source, target)
+        await asyncio.sleep(LAG_S)
+        world.names.addresses[victim.name] = [victim.host]
+        await asyncio.sleep(5)
+    await _return(world)
+
+
 FAULTS = (
     killed_process,
     silent_host,
@@ -104,6 +132,8 @@ FAULTS = (
     dead_names,
     distance,
     hiccups,
+    slow_nodes,
+    lagging_name,
 )
 
 

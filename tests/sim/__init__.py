@@ -38,12 +38,15 @@ compacted   a client that sets and deletes keys of a compacted topic in transact
 sharing     a share group, and the client that writes its jobs
 operator    moves partitions, changes options, and recreates a topic
 nemesis     injects faults
+starving    lets the nodes run only for a part of the time
 restoring   restores a backup of all nodes, while clients keep running
 world       runs a cluster with all of these, and checks safety and liveness
 search      runs the worlds of many seeds, for `python -m tests.sim`
 scenario    a world without clients and random faults, which a test drives step by step
 three_nodes three nodes with one partition, without checks of invariants
 watch       checks invariants during the run
+leases      checks what replaced leaders do, and counts the extensions of leases
+fencing     tracks the owners of transactional ids, which explains fatal errors
 owners      checks that each partition has one owner in the group
 share_history    what happened to the jobs of the share group, and the checks of it
 cluster_history  what the clients sent and read

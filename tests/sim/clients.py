@@ -13,10 +13,12 @@ from typing import Any
 from minikafka.client.consume.session import RebalanceListener
 from minikafka.client.consumer import Consumer
 from minikafka.client.errors import KafkaError
+from minikafka.client.produce.transaction import State
 from minikafka.client.producer import Producer
 from minikafka.client.record import ConsumerRecord
 from minikafka.protocol.topic_partition import TopicPartition
 
+from ..support.fatal_errors import FATAL_CODES
 from .cluster_history import ClusterHistory, Commit, Owned, Poll, Send
 from .loop import SimulatedLoop
 from .machine import EPOCH_MS
@@ -74,6 +76,8 @@ class Client:
         self.watch = watch
         self.random = random
         self._bootstrap = bootstrap
+        self._started: tuple[Any, tuple[int, int]] | None = None
+        """The sender of its transactional producer, with the first id and epoch."""
 
     @property
     def name(self) -> str:
@@ -117,14 +121,32 @@ class Client:
 
     async def _live(self) -> None:
         while not self.is_over:
+            self._started = None
             try:
                 await self._work()
             except KafkaError as error:
+                self._check_error(error)
                 self.loop.trace.event(self.loop.now_s, self.name, f"{type(error).__name__}")
                 await asyncio.sleep(RETRY_S)
 
     async def _work(self) -> None:
         """Use one client object until `is_over` is set, or until an error."""
+
+    def note_start(self, producer: Producer) -> None:
+        """Check the errors of a transactional producer that has just started."""
+        sender = producer._running.sender
+        self._started = sender, (sender._producer_id, sender._producer_epoch)
+
+    def _check_error(self, error: KafkaError) -> None:
+        if self._started is not None:
+            sender, first = self._started
+            transaction = sender.transaction
+            is_stopped = transaction.state is State.STOPPED and transaction.error is error
+            is_fatal = is_stopped or error.code in FATAL_CODES
+            if is_fatal and self.history.id_owners.get(sender._id) == first:
+                self.history.fatal_errors.append(
+                    f"{self.name} at {self.loop.now_s:.1f} s: {error!r}"
+                )
 
     def note_poll(self, client: str, batches: Batches, *, is_member: bool) -> None:
         """Add the records of a poll to the history."""
@@ -191,7 +213,9 @@ class SendingClient(Client):
                 send.outcome, send.offset = "ok", delivery.result().offset
                 if self.is_safe:
                     self.watch.check_visible(self.name, (TOPIC, send.partition), send.offset)
-            # Otherwise the outcome is unknown: an attempt may have succeeded.
+            elif delivery.exception().code in FATAL_CODES:
+                self.history.fatal_errors.append(f"{self.name}: {delivery.exception()!r}")
+            # After an error the outcome is unknown: an attempt may have succeeded.
 
         return ended
 

@@ -21,9 +21,14 @@ def node_host(node_id: int) -> str:
     return f"127.0.1.{node_id}"
 
 
-def voters(count: int) -> str:
+def node_name(node_id: int) -> str:
+    """Return the host name of a node, for clusters that use name servers."""
+    return f"node-{node_id}"
+
+
+def voters(count: int, host_of: Callable[[int], str] = node_host) -> str:
     """Return the option `voters` for the first nodes."""
-    return ",".join(f"{each}@{node_host(each)}:{CONTROL_PORT}" for each in range(1, count + 1))
+    return ",".join(f"{each}@{host_of(each)}:{CONTROL_PORT}" for each in range(1, count + 1))
 
 
 class SimulatedCluster:

@@ -11,6 +11,7 @@ No fault may cause one of these violations:
     outdated        the generation of a member decreased
     replaced        a recreated topic lost a record, or has one of the deleted topic
     expired         a new committed offset has disappeared
+    fatal           a producer got a fatal error without a successor or an expired transaction
     torn            a transaction is committed or aborted, but not in all partitions
     unstable        a consumer with read_committed read a record of a transaction that was aborted
     miscounted      the transactions have counted an input record twice, or not at all
@@ -44,6 +45,11 @@ def lost(history: ClusterHistory) -> Iterator[str]:
         for send in history.implied:
             if send.partition == partition and send.value not in values:
                 yield f"lost: {send.value[:40]!r} is missing, but a later batch was acknowledged"
+
+
+def fatal(history: ClusterHistory) -> Iterator[str]:
+    """Yield the fatal errors of producers that nothing explains."""
+    return (f"fatal: {each}" for each in history.fatal_errors)
 
 
 def duplicate(history: ClusterHistory) -> Iterator[str]:
@@ -174,6 +180,7 @@ def miscompacted(history: ClusterHistory) -> Iterator[str]:
 
 CHECKS = (
     lost,
+    fatal,
     duplicate,
     disordered,
     gap,

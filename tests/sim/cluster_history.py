@@ -129,6 +129,10 @@ class ClusterHistory:
     """Whether each key of the compacted topic exists: one answer, or both if it is unknown."""
     replica_keys: dict[int, set[bytes]] = field(default_factory=dict)
     """The keys that each node's replica of the compacted topic has at the end."""
+    id_owners: dict[str, tuple[int, int]] = field(default_factory=dict)
+    """The producer that may use each transactional id; see `fencing`."""
+    fatal_errors: list[str] = field(default_factory=list)
+    """The fatal errors that these producers got nevertheless."""
     shares: ShareHistory = field(default_factory=ShareHistory)
 
     @property

@@ -44,6 +44,7 @@ class KeyClient(Client):
             **self.options(),
         )
         async with producer:
+            self.note_start(producer)
             while not self.is_over:
                 await self._change(producer)
 

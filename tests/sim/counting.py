@@ -66,6 +66,7 @@ class CountingClient(Client):
             **self.options(),
         )
         async with producer, consumer:
+            self.note_start(producer)
             is_committed = True
             while is_committed and not self.is_over:
                 batches = await consumer.getmany(POLL_MS, MAX_POLL_RECORDS)

@@ -13,6 +13,7 @@ This *churn* has its own random numbers, so it does not change the faults of a s
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from math import inf
 from posixpath import dirname, relpath
 from random import Random
@@ -20,6 +21,7 @@ from typing import Any
 
 from ..support.parts import parts_of
 from .clients import TOPIC, Client
+from .cluster import CONTROL_PORT
 from .crash import Way
 from .damage import damage_file, draw_damage
 from .faults import NO_FAULT
@@ -27,6 +29,7 @@ from .loop import SimulatedLoop
 from .machine import Machine
 from .pipelining import FIRST_VALUE_BYTES
 from .setup import Setup
+from .starving import SLICES, starve
 from .watch import Watch
 
 MAX_CLOCK_JUMP_MS = 3_300_000
@@ -43,6 +46,10 @@ AWAY_S = (8.0, 16.0)
 """Time for which a node is away: enough to compact tombstones and markers away without it."""
 HANG_S = (4.0, 14.0)
 """Time for which a disk hangs: long enough for its node to notice, and often to be fenced."""
+BEYOND_LEASE_S = (8.0, 22.0)
+"""Duration of the faults that keep nodes from the controller: longer than a lease."""
+RECOVERY_S = 3.0
+"""Time between two of them, in which the nodes can get new leases."""
 MAX_CHURN_PAUSE_S = 8.0
 MIN_NEW_DISKS = 3
 MAX_OVERTIME_S = 60.0
@@ -77,6 +84,7 @@ class Nemesis:
         self._recovering = list(machines)
         """The machines that have not been in sync with a vote since they got their disks."""
         self._wrong_day: Machine | None = None
+        self._is_lease_at_stake = False
         self._running: dict[asyncio.Task[None], None] = {}
 
     async def run(self, seconds: float) -> None:
@@ -98,6 +106,8 @@ class Nemesis:
                 await self._wait_for_commit()
             self._begin(self._faults[bag.pop()]())
         await asyncio.sleep(max(end_s - self._loop.now_s, 0))
+        while self._is_lease_at_stake:
+            await asyncio.sleep(CHECK_EVERY_S)
 
     async def _wait_for_commit(self) -> None:
         """Wait until a coordinator writes the outcome or the markers of a transaction."""
@@ -123,6 +133,7 @@ class Nemesis:
         self._trace("all faults have ended")
         self._network.heal_all()
         for machine in self._machines:
+            self._loop.names.addresses[machine.name] = [machine.host]
             machine.clock.ahead_ms = 0
             machine.set_flush_s(0.001)
             machine.release_disk()
@@ -171,7 +182,46 @@ class Nemesis:
             "blackout": self._black_out,
             "damage": self._damage_file,
             "wrong-day": self._jump_by_days,
+            "slow-nodes": lambda: self._outlast_lease("slow-nodes", self._starve),
+            "no-controller": lambda: self._outlast_lease("no-controller", self._block_raft),
+            "minority": lambda: self._outlast_lease("minority", self._cut_off_minority),
+            "wrong-name": self._mislead_name,
         }
+
+    # Leases
+
+    async def _outlast_lease(self, name: str, fault: Callable[[float], Awaitable[None]]) -> None:
+        """Run one such fault at a time, because each would hide the effects of the others."""
+        if not self._is_lease_at_stake:
+            self._is_lease_at_stake = True
+            self.fired[name] += 1
+            await fault(self._random.uniform(*BEYOND_LEASE_S))
+            await asyncio.sleep(RECOVERY_S)
+            self._is_lease_at_stake = False
+
+    async def _starve(self, seconds: float) -> None:
+        (slices,) = self._random.choices(SLICES, weights=(6, 1, 1))
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await starve(self._machines, slices, self._random)
+
+    async def _block_raft(self, seconds: float) -> None:
+        self._trace("the controllers' port is closed")
+        self._network.close_port(CONTROL_PORT)
+        await asyncio.sleep(seconds)
+        self._trace("the controllers' port is open")
+        self._network.closed_ports.clear()
+
+    async def _cut_off_minority(self, seconds: float) -> None:
+        """Cut a minority of the nodes off from all others, or only from the controller."""
+        few = self._random.sample(self._machines, len(self._machines) // 2)
+        others = [each for each in self._machines if each not in few]
+        if self._random.random() < 0.5:
+            others = [e for e in others if e.is_ready and parts_of(e.node).controller.is_active]
+        links = [(one.host, other.host) for one in few for other in others]
+        links += [(target, source) for source, target in links]
+        names = " and ".join(each.name for each in few)
+        await self._cut(links, f"{names} cannot reach {len(others)} nodes", seconds)
 
     # A node
 
@@ -381,11 +431,11 @@ class Nemesis:
         links = [(one.host, other.host), (other.host, one.host)]
         await self._cut(links, f"the links between {one.name} and {other.name} are cut")
 
-    async def _cut(self, links: list[tuple[str, str]], what: str) -> None:
+    async def _cut(self, links: list[tuple[str, str]], what: str, seconds: float = 0) -> None:
         self._trace(what)
         for source, target in links:
             self._network.cut(source, target)
-        await self._wait_up_to(10)
+        await (asyncio.sleep(seconds) if seconds else self._wait_up_to(10))
         self._trace(f"no longer: {what}")
         for source, target in links:
             self._network.heal(source, target)
@@ -397,6 +447,17 @@ class Nemesis:
         for other in (*self._machines, *self._clients):
             broken += self._network.reset(other.host, machine.host, share)
         self._trace(f"{broken} connections to {machine.name} are reset")
+
+    async def _mislead_name(self) -> None:
+        """Let a node's name lead to another node, as if their addresses had just changed."""
+        self.fired["wrong-name"] += 1
+        machine, wrong = self._random.sample(self._machines, 2)
+        self._trace(f"the name {machine.name} leads to {wrong.name}")
+        self._loop.names.addresses[machine.name] = [wrong.host]
+        for other in (*self._machines, *self._clients):
+            self._network.reset(other.host, machine.host)
+        await self._wait_up_to(10)
+        self._loop.names.addresses[machine.name] = [machine.host]
 
     async def _refuse(self) -> None:
         machine = self._victim("refuse")

@@ -34,6 +34,8 @@ class Network(Medium):
         super().__init__(loop, trace, random)
         self.refusing: set[str] = set()
         """Hosts that refuse new connections."""
+        self.closed_ports: set[int] = set()
+        """Ports at which all hosts refuse new connections."""
         self.handshake_round_trips = 0
         """Further round trips for a new connection, which stand for TLS and authentication."""
         self._links: dict[tuple[str, str], Link] = {}
@@ -76,7 +78,8 @@ class Network(Medium):
         forth, back = self.link(source, target), self.link(target, source)
         await forth.passage()
         listener = self._listeners.get(address)
-        if listener is None or not listener.is_serving or target in self.refusing:
+        is_refused = target in self.refusing or address[1] in self.closed_ports
+        if listener is None or not listener.is_serving or is_refused:
             await back.passage()
             raise ConnectionRefusedError(errno.ECONNREFUSED, f"connect to {address} failed")
         near = Transport(self, process, (source, self._free_port()), address, self._forget)
@@ -118,6 +121,7 @@ class Network(Medium):
     def heal_all(self) -> None:
         """Restore all links, and accept new connections everywhere."""
         self.refusing.clear()
+        self.closed_ports.clear()
         for source, target in list(self._links):
             self.heal(source, target)
 
@@ -130,6 +134,13 @@ class Network(Medium):
                 broken += 1
                 transport.break_off()
         return broken
+
+    def close_port(self, port: int) -> None:
+        """Reset all connections to this port of any host, and refuse new ones."""
+        self.closed_ports.add(port)
+        for transport in list(self._transports):
+            if transport.peer[1] == port:
+                transport.break_off()
 
     def process_ended(self, process: Process, *, is_power_loss: bool) -> None:
         """Close the listeners and connections of a process."""

@@ -15,7 +15,7 @@ from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from .setup import RARE_FAULTS, draw_setup
+from .setup import RARE_FAULTS, Setup, draw_lease_setup, draw_setup
 from .world import Result, run_seed
 
 MIN_SHARE = 0.8
@@ -23,13 +23,11 @@ MIN_SHARE = 0.8
 SEEDS_FILE = Path(__file__).parent / "seeds.txt"
 
 
-def run_one(
-    seed: int, nodes: int | None, counters: int | None, rare: list[str]
-) -> tuple[Result, float]:
+def run_one(setup: Setup) -> tuple[Result, float]:
     """Run one seed; return the result, and the CPU time in seconds."""
     logging.disable(logging.CRITICAL)
     started = time.process_time()
-    result = run_seed(draw_setup(seed, nodes, counters, rare))
+    result = run_seed(setup)
     return result, time.process_time() - started
 
 
@@ -39,7 +37,8 @@ def report(result: Result, seconds: float, *, is_long: bool) -> None:
     print(
         f"seed {setup.seed}: {len(result.violations)} violations, {result.operations} operations "
         f"({result.acknowledged} sends acknowledged), {result.faults.total()} faults, "
-        f"{result.leader_changes} leaders, {result.turns} turns, {result.virtual_s:.0f} s in "
+        f"{result.leader_changes} leaders, {result.leases['extended']} leases extended, "
+        f"{result.turns} turns, {result.virtual_s:.0f} s in "
         f"{seconds:.1f} s of CPU, trace {result.trace_hash}",
         flush=True,
     )
@@ -91,19 +90,23 @@ def main() -> int:
         choices=RARE_FAULTS,
         help="enable this rare fault wherever it is possible, instead of those drawn from the seed",
     )
+    parser.add_argument(
+        "--leases", action="store_true", help="short runs, in each of which leases run out"
+    )
     parser.add_argument("--stop", action="store_true", help="stop at the first violation")
     parser.add_argument("--jobs", type=int, default=1, help="number of processes")
     parser.add_argument("--stored", action="store_true", help="run the seeds in seeds.txt first")
     options = parser.parse_args()
     seeds = list(options.seed) + (stored_seeds() if options.stored else [])
     seeds += range(options.first, options.first + options.seeds)
+    if options.leases:
+        setups = [draw_lease_setup(each, options.nodes) for each in seeds]
+    else:
+        setups = [draw_setup(e, options.nodes, options.counters, options.fault) for e in seeds]
     started = time.perf_counter()
     results: list[Result] = []
     with ProcessPoolExecutor(options.jobs) as pool:
-        waiting = [
-            pool.submit(run_one, seed, options.nodes, options.counters, options.fault)
-            for seed in seeds
-        ]
+        waiting = [pool.submit(run_one, each) for each in setups]
         for each in waiting:
             is_late = options.seconds and time.perf_counter() - started > options.seconds
             if is_late or (options.stop and results and results[-1].violations):
@@ -129,7 +132,9 @@ def print_summary(results: list[Result], seconds: float) -> None:
     doubtful = [result.setup.seed for result in results if result.doubts]
     operations = sum(result.operations for result in results)
     leaders = sum(result.leader_changes for result in results)
-    for what, counts in (("faults", faults), ("operator", operated), ("groups", groups)):
+    leases = sum((result.leases for result in results), Counter[str]())
+    totals = {"faults": faults, "operator": operated, "groups": groups, "leases": leases}
+    for what, counts in totals.items():
         print(f"{what}: {', '.join(f'{name} {count}' for name, count in sorted(counts.items()))}")
     print(
         f"{len(results)} seeds, {operations} operations, {leaders} leaders, {seconds:.0f} s; "

@@ -26,6 +26,8 @@ FAULTS = (
     "clock",
     "client",
 )
+LEASE_FAULTS = ("slow-nodes", "no-controller", "minority")
+"""Faults that outlast a lease. They make a run much longer, so a seed draws at most one."""
 RARE_FAULTS = (
     "first-batch",
     "away",
@@ -35,10 +37,15 @@ RARE_FAULTS = (
     "wrong-day",
     "hung-disk",
     "restore",
+    *LEASE_FAULTS,
+    "wrong-name",
 )
 """Faults that need special clients or a cluster that can survive them; see `_can_have`."""
-OLDER_SEEDS = (18, 302, 1316, 2007, 3013, 20057)
-"""Stored seeds that predate "damage" and the later rare faults, which would displace their own."""
+OLDER_SEEDS = {
+    **dict.fromkeys((18, 302, 1316, 2007, 3013, 20057), "damage"),
+    **dict.fromkeys((43, 1020, 1068), "slow-nodes"),
+}
+"""Stored seeds, each with the first rare fault that it predates. These would displace its own."""
 OPERATIONS = ("elect", "reassign", "min-isr", "topic")
 """The operations of the operator, see `operator`."""
 FAULTS_OF_ONE_NODE = tuple(each for each in FAULTS if each != "pair")
@@ -118,12 +125,40 @@ def draw_setup(
     """
     setup = _draw_cluster(seed, nodes, counters)
     random = Random(f"rare {seed}")
-    known = RARE_FAULTS[: RARE_FAULTS.index("damage")] if seed in OLDER_SEEDS else RARE_FAULTS
+    known = (
+        RARE_FAULTS[: RARE_FAULTS.index(OLDER_SEEDS[seed])] if seed in OLDER_SEEDS else RARE_FAULTS
+    )
     drawn = [each for each in known if random.random() < 0.4 and counters is None]
+    lease_fault = random.choice([each for each in drawn if each in LEASE_FAULTS] or [None])
+    drawn = [each for each in drawn if each not in LEASE_FAULTS or each == lease_fault]
     possible = [each for each in rare or drawn if _can_have(setup, each)]
     wait_ms = Random(f"wait {seed}").choice((0, 3_600_000))
     setup = replace(setup, faults=(*setup.faults, *possible), replica_wait_ms=wait_ms)
+    if "minority" in possible and "topic" not in setup.operations:  # See `leases`.
+        setup = replace(setup, operations=(*setup.operations, "topic"))
     return _with_new_groups(setup) if counters is None else setup
+
+
+def draw_lease_setup(seed: int, nodes: int | None = None) -> Setup:
+    """Return a short run in which leases run out, with few other faults and few clients.
+
+    It always has a group, transactions and jobs.
+    """
+    random = Random(f"leases {seed}")
+    rare = (*random.choices(LEASE_FAULTS, weights=(2, 1, 1)), "wrong-name")
+    setup = draw_setup(seed, nodes or random.choice((3, 3, 5)), rare=rare)
+    others = [each for each in setup.faults if each not in rare]
+    return replace(
+        setup,
+        faults=(*rare, *random.sample(others, min(len(others), 2))),
+        producers=1,
+        readers=0,
+        members=seed % 2,
+        consumers=1 - seed % 2,
+        counters=1,
+        pace_s=0.5,
+        safety_s=12.0,
+    )
 
 
 def _with_new_groups(setup: Setup) -> Setup:
@@ -146,7 +181,7 @@ def _with_new_groups(setup: Setup) -> Setup:
 
 def _can_have(setup: Setup, fault: str) -> bool:
     match fault:
-        case "away" | "hung-disk":
+        case "away" | "hung-disk" | "slow-nodes" | "no-controller" | "minority" | "wrong-name":
             return setup.nodes >= CLUSTER_FAULTS_NEED
         case "new-disk":
             return setup.nodes >= CLUSTER_FAULTS_NEED and setup.replication_factor > 1

@@ -91,6 +91,8 @@ class JobClient(Client):
             **self.options(),
         )
         async with producer:
+            if has_transactions:
+                self.note_start(producer)
             while not self.is_over:
                 if has_transactions:
                     await producer.begin_transaction()

@@ -16,6 +16,7 @@ below its high watermark. They are then read, and compared with the logs of all 
     one leader   each epoch of a partition and of the quorum has only one leader            I9
     metadata     the same invariants are true for the metadata log                          I10
     one owner    each partition has one owner in the group; see `owners`                    I11
+    replaced     a leader that was replaced commits nothing new, and stops; see `leases`
 
 A log with damaged files is not read until its node has repaired it; its copies on other nodes are.
 
@@ -33,6 +34,7 @@ from minikafka.protocol.batch import read_header
 from minikafka.protocol.records import iterate_batches
 
 from ..support.parts import parts_of
+from .leases import Leases
 from .machine import Machine
 from .owners import Owners
 
@@ -111,6 +113,7 @@ class Watch:
     def __init__(self, machines: list[Machine]) -> None:
         self.violations: list[str] = []
         self.owners = Owners(GROUP, machines)
+        self.leases = Leases(machines, self._report)
         self.damage: Damage | None = None
         self.looks = 0
         self.leader_changes = 0
@@ -191,6 +194,8 @@ class Watch:
             return
         self.looks += 1
         self._update_image(machine.node)
+        if machine.is_ready and hasattr(parts_of(machine.node), "replicas"):
+            self.leases.check(machine, self._newest_image())
         damage = self.damage
         if (
             damage
@@ -273,6 +278,8 @@ class Watch:
         key = name, replica.epoch
         if key not in self._leaders:
             self._leaders[key] = node_id
+            if replica.partition is not None:
+                self.leases.note_leader(replica.partition)
             self.leader_changes += 1
             self.moves += self._last_leader.get(name, node_id) != node_id
             self._last_leader[name] = node_id

@@ -43,11 +43,12 @@ from .clients import (
     UnsafeClient,
     Visitor,
 )
-from .cluster import CONTROL_PORT, SimulatedCluster, node_host, voters
+from .cluster import CLIENT_PORT, CONTROL_PORT, SimulatedCluster, node_host, node_name, voters
 from .cluster_check import check_history
 from .cluster_history import ClusterHistory, Replica
 from .compacted import COMPACTED_CONFIGS, KeyClient, keys_of
 from .counting import COUNTERS, COUNTS, COUNTS_PARTITIONS, CountingClient, CountsReader
+from .fencing import noting_owners
 from .machine import Machine
 from .nemesis import Nemesis
 from .operator import OperatorClient
@@ -95,6 +96,7 @@ class Result:
     operated: Counter[str] = field(default_factory=Counter[str])
     groups: Counter[str] = field(default_factory=Counter[str])
     """What has happened in the group and in the share group."""
+    leases: Counter[str] = field(default_factory=Counter[str])
     leader_changes: int = 0
     turns: int = 0
     virtual_s: float = 0.0
@@ -131,7 +133,7 @@ class World(SimulatedCluster):
         gc.disable()  # Its timing is not deterministic, and it may close unreferenced coroutines.
         try:
             asyncio.set_event_loop(self.loop)
-            with noting_deliveries(self.history.shares):
+            with noting_deliveries(self.history.shares), noting_owners(self.history.id_owners):
                 self.loop.run_until_complete(self._main())
         except Exception as error:  # noqa: BLE001 - any error is a violation
             self.violations.append(f"{type(error).__name__}: {error}")
@@ -157,6 +159,7 @@ class World(SimulatedCluster):
             self.nemesis.fired,
             history.operated,
             self.watch.owners.counts + history.shares.counts(),
+            self.watch.leases.counts,
             self.watch.leader_changes,
             loop.turns,
             loop.now_s,
@@ -176,7 +179,7 @@ class World(SimulatedCluster):
         ]
         if sum(each.outcome == "ok" for each in early) < max(len(early) / 2, 1):
             doubts.append("fewer than half of the first operations were acknowledged")
-        if self.setup.nodes > 1 and not self.watch.moves:
+        if self.setup.nodes > 1 and not (self.watch.moves or self.watch.leases.counts["extended"]):
             doubts.append("no leader changed")
         if self.setup.shares.members and not self.history.shares.counts()["accept"]:
             doubts.append("no acceptance was confirmed")
@@ -221,12 +224,17 @@ class World(SimulatedCluster):
             for name in (kind, f"{kind}_min"):
                 options[f"{name}_session_timeout_ms"] = SESSION_TIMEOUT_MS
                 options[f"{name}_heartbeat_interval_ms"] = SESSION_TIMEOUT_MS // 3
+        host_of = node_host
+        if "wrong-name" in setup.faults:
+            host_of = node_name
+            options["advertise"] = f"{node_name(node_id)}:{CLIENT_PORT}"
+            self.loop.names.addresses[node_name(node_id)] = [node_host(node_id)]
         if setup.nodes > 1:
             count = setup.nodes - setup.observers
             if node_id <= count:
-                options["voters"] = voters(count)
+                options["voters"] = voters(count, host_of)
             else:
-                hosts = map(node_host, range(1, count + 1))
+                hosts = map(host_of, range(1, count + 1))
                 options["join"] = ",".join(f"{host}:{CONTROL_PORT}" for host in hosts)
         self.add_machine(self._random_for(f"node {node_id}"), **options).on_end = self._node_ended
 

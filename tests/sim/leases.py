@@ -1,0 +1,68 @@
+"""Checks what a leader does after it has been replaced, and counts the extensions of leases.
+
+replaced   it commits no record that it got after its successor began, so it acknowledges none
+           with acks=all
+deleted    it stops leading a deleted topic within two session timeouts of the deletion
+"""
+
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+
+from ..support.parts import parts_of
+from .machine import Machine
+
+
+class Leases:
+    """Watches the leaders of a cluster; `report` gets each violation."""
+
+    def __init__(self, machines: list[Machine], report: Callable[[str], None]) -> None:
+        self.counts: Counter[str] = Counter()
+        self._machines = machines
+        self._report = report
+        self._extended: set[Any] = set()
+        """The replica managers whose lease was extended at their last check."""
+        self._replaced_at: dict[tuple[Any, int], int] = {}
+        """The end of a log when the successor began, by replica and leader epoch."""
+        self._deleted_s: dict[bytes, float] = {}
+        """When a leader was first seen with a deleted topic, by the topic's id."""
+
+    def note_leader(self, new: Any) -> None:
+        """Note that this replica has begun to lead."""
+        for machine in self._machines:
+            old = parts_of(machine.node).replicas.find(*new.log_name) if machine.is_ready else None
+            if old is not None and old.is_leader and old.leader_epoch < new.leader_epoch:
+                self.counts["replaced while leading"] += 1
+                self._replaced_at.setdefault((old, old.leader_epoch), old.log.log_end_offset)
+
+    def check(self, machine: Machine, newest_image: Any) -> None:
+        """Check a node after it has run."""
+        replicas = parts_of(machine.node).replicas
+        self._count(replicas)
+        for each in replicas.partitions.values():
+            if not each.is_leader:
+                continue
+            end_offset = self._replaced_at.get((each, each.leader_epoch))
+            if end_offset is not None and each.high_watermark > end_offset:
+                self._report(f"replaced: {machine.name} commits new records of {each}")
+            if each.topic_id not in newest_image.topic_names:
+                self._check_deleted(machine, replicas, each)
+
+    def _check_deleted(self, machine: Machine, replicas: Any, partition: Any) -> None:
+        now_s = machine.clock.steady_s()
+        if partition.topic_id not in self._deleted_s:
+            self._deleted_s[partition.topic_id] = now_s
+            self.counts["deleted while leading"] += 1
+        limit_s = 2 * machine.config.broker_session_timeout_ms / 1000
+        # After a pause, the node notices the end of its lease only at its next request or timer.
+        if self._deleted_s[partition.topic_id] + limit_s < now_s < replicas._lead_end_s:
+            self._report(f"deleted: {machine.name} still leads {partition}")
+
+    def _count(self, replicas: Any) -> None:
+        if replicas.lease_extended.is_set():
+            if replicas not in self._extended:
+                self._extended.add(replicas)
+                self.counts["extended"] += 1
+        elif replicas in self._extended:
+            self._extended.remove(replicas)
+            self.counts["then suspended" if replicas.is_suspended else "then renewed"] += 1
