@@ -1,6 +1,12 @@
 """Transactions that are committed in part, or against their writer's will, are found."""
 
-from .transactions import PARTITIONS, Transactions
+import pytest
+
+from minikafka import KafkaError
+from minikafka.protocol.errors import ErrorCode
+
+from ..support.adapters.confluent_client import confluent
+from .transactions import PARTITIONS, ErrorCheck, Transactions
 
 
 def contents(*partitions: str) -> list[list[bytes]]:
@@ -25,3 +31,28 @@ def test_transactions_are_committed_or_aborted_as_a_whole():
         ("00", "00", "00"),  # and one twice
     ):
         assert len(writer.faults(contents(*partitions))) == 1
+
+
+@pytest.mark.parametrize(
+    "fenced",
+    [
+        KafkaError.of(ErrorCode.PRODUCER_FENCED),
+        confluent.KafkaException(confluent.KafkaError(confluent.KafkaError._FENCED)),
+    ],
+)
+def test_a_fatal_error_needs_a_successor_or_an_expired_transaction(fenced):
+    now_s = 0
+    errors = ErrorCheck(10_000, lambda: now_s)
+
+    def fence_after(seconds: int) -> None:
+        nonlocal now_s
+        errors.started()
+        errors.begins()
+        now_s += seconds
+        errors.check(fenced)
+
+    errors.check(KafkaError.of(ErrorCode.REQUEST_TIMED_OUT))  # This start may take effect later.
+    fence_after(1)
+    fence_after(11)
+    with pytest.raises(AssertionError, match="unexplained fatal error"):
+        fence_after(1)

@@ -7,7 +7,8 @@ abandoned: a new producer with the same transactional id takes over. The copiers
 group. They read committed records only, and commit their offsets together with the copies.
 
 In the end, the records of a transaction must be in all partitions or in none, and each committed
-record must have been copied once and in order.
+record must have been copied once and in order. No producer may get a fatal error, unless it has
+had a successor or its transaction has expired.
 """
 
 import asyncio
@@ -17,9 +18,10 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from itertools import zip_longest
+from math import inf
 from typing import Any, TypeAlias
 
-from minikafka import TopicPartition
+from minikafka import KafkaError, TopicPartition
 from minikafka.sync import AdminClient
 from minikafka.testing.kafka import Kafka
 
@@ -27,6 +29,7 @@ from ..support.adapters import library
 from ..support.adapters.client import next_offsets
 from ..support.adapters.confluent_client import ConfluentClient, confluent
 from ..support.adapters.transactions import LibraryTransactions
+from ..support.fatal_errors import FATAL_CODES
 from .producers import PARTITIONS
 from .progress import Progress
 
@@ -39,6 +42,8 @@ POLL_RECORDS = 500
 TIMEOUT_S = 30.0
 TRANSACTION_TIMEOUT_MS = 10_000
 """Of copiers: the last transaction of one that failed ends soon."""
+WRITER_TIMEOUT_MS = 60_000
+"""The default transaction timeout of both clients."""
 SESSION_TIMEOUT_MS = 10_000
 """Of copiers: a member that failed leaves the group soon, even if its LeaveGroup request reached a
 former coordinator. Clients do not repeat that request, and the other members wait."""
@@ -91,6 +96,45 @@ class Transactions(Progress):
         return faults
 
 
+class ErrorCheck:
+    """Decides whether the producers of one transactional id may get a fatal error."""
+
+    def __init__(self, timeout_ms: int, clock: Callable[[], float] = time.monotonic) -> None:
+        self._timeout_s = timeout_ms / 1000
+        self._clock = clock
+        self._began_s = inf
+        self._is_started = False
+        self._may_have_successor = False
+
+    def started(self) -> None:
+        """Note that a new producer has its id."""
+        self._is_started = True
+
+    def begins(self) -> None:
+        """Note the start of a transaction."""
+        self._began_s = self._clock()
+
+    def check(self, error: Exception) -> None:
+        """Fail if the error is fatal and has no reason; otherwise a new producer follows."""
+        has_expired = self._clock() - self._began_s > self._timeout_s
+        is_explained = has_expired or self._may_have_successor
+        assert is_explained or not _is_fatal(error), f"unexplained fatal error: {error!r}"
+        # The request of a start that has failed may still arrive, and fence the next producer.
+        self._may_have_successor = not self._is_started
+        self.replaced()
+
+    def replaced(self) -> None:
+        """Note that a new producer is about to start."""
+        self._is_started, self._began_s = False, inf
+
+
+def _is_fatal(error: Exception) -> bool:
+    if isinstance(error, KafkaError):
+        return error.code in FATAL_CODES
+    cause = error.args[0]
+    return cause.fatal() or cause.code() in {*FATAL_CODES, cause._FENCED, cause._FATAL}
+
+
 def create_topics(kafka: Kafka, replicas: int) -> None:
     """Create both topics, and commit the first offsets of the copiers.
 
@@ -115,6 +159,7 @@ def write_transactions(
     No transaction is open at the end.
     """
     client = LibraryTransactions(client_name, bootstrap)
+    errors = ErrorCheck(WRITER_TIMEOUT_MS)
     producers = 0
     needs_producer = True
     while needs_producer or not stop.wait(PAUSE_S):
@@ -123,20 +168,24 @@ def write_transactions(
                 producers += 1
                 # The former producer stays open meanwhile; the one before it is replaced.
                 client.start(producers % 2, transactions.name)
+                errors.started()
                 needs_producer = False
                 continue
             producer = producers % 2
             number = transactions.add()
+            errors.begins()
             client.begin(producer)
             for partition in range(PARTITIONS):
                 client.send(producer, TRANSACTIONS, transactions.value(number), partition=partition)
             ending = ENDINGS[number % len(ENDINGS)]
             if ending == "abandon":
+                errors.replaced()
                 needs_producer = True
             else:
                 getattr(client, ending)(producer)
             transactions.end(number, is_committed=ending == "commit")
-        except client.error:
+        except client.error as error:
+            errors.check(error)
             needs_producer = True
     client.close()
 
@@ -146,6 +195,7 @@ def copy(
 ) -> None:
     """Copy with one of the client libraries; after an error, continue as a new member."""
     client = library(client_name, bootstrap)
+    errors = ErrorCheck(TRANSACTION_TIMEOUT_MS)
 
     async def copy_as_member() -> None:
         async with (
@@ -162,10 +212,12 @@ def copy(
                 TIMEOUT_S, transactional_id=name, transaction_timeout_ms=TRANSACTION_TIMEOUT_MS
             ) as producer,
         ):
+            errors.started()
             while not stop.is_set():
                 if not (rows := await consumer.poll(int(POLL_S * 1000), POLL_RECORDS)):
                     continue
                 offsets, membership = next_offsets(rows), consumer.group_metadata()
+                errors.begins()
                 async with producer.transaction():
                     for partition in offsets:
                         values = [each.value for each in rows if each.partition == partition]
@@ -176,8 +228,8 @@ def copy(
     while not stop.is_set():
         try:
             asyncio.run(copy_as_member())
-        except client.error:
-            continue  # Its transaction was aborted, or the next producer aborts it.
+        except client.error as error:
+            errors.check(error)  # Its transaction was aborted, or the next producer aborts it.
 
 
 WRITERS: Mapping[str, str] = {f"writer-{name}": name for name in ("confluent", "minikafka")}
