@@ -56,6 +56,8 @@ export default {
   "group {} has new options: {list}": "{1} 그룹의 설정이 바뀌었습니다: {2}",
   "every broker has new options: {list}": "모든 브로커의 설정이 바뀌었습니다: {1}",
   "{} is reset": "{1}=기본값",
+  "no controller answers; this broker keeps leading while its followers fetch":
+    "컨트롤러가 응답하지 않습니다. 팔로워가 레코드를 가져가는 동안에는 이 브로커가 리더를 계속 맡습니다",
   "this broker stops leading {} partitions, because it has exchanged no heartbeats with the controller for too long; it leads them again after the next one, unless they have new leaders by then":
     "컨트롤러와 오랫동안 하트비트를 주고받지 못했습니다. 그래서 이 브로커는 파티션 {1}개의 리더 역할을 멈춥니다. 다시 주고받으면 리더를 다시 맡습니다. 단, 그동안 새 리더가 정해진 파티션은 맡지 않습니다",
 
