@@ -4,7 +4,7 @@ import asyncio
 
 from ..sim.machine import Machine
 from ..sim.names import ONE_DEAD_S
-from ..sim.starving import SLICES, Slices, starve
+from ..sim.starving import SLICES, starve
 from .world import NEAR_S, NetworkWorld
 
 CLAIMS_S = 3
@@ -99,8 +99,9 @@ async def hiccups(world: NetworkWorld, victim: Machine) -> None:
     world.change(world.node_links(), delay_s=NEAR_S)
 
 
-async def slow_nodes(world: NetworkWorld, victim: Machine, slices: Slices | None = None) -> None:
-    slices = slices or world.random.choice(SLICES)
+async def slow_nodes(world: NetworkWorld, victim: Machine) -> None:
+    """All jobs and other probes of the first block have to finish while the nodes are slow."""
+    slices = SLICES[world.seed // 3 % len(SLICES)]  # The remainder selects the kind of queue.
     async with world.within("slow nodes", STARVED):
         starving = asyncio.create_task(starve(world.machines, slices, world.random))
         await asyncio.sleep(30)

@@ -100,7 +100,7 @@ def test_records_are_deleted_only_when_the_controller_is_back():
 
 
 @pytest.mark.parametrize("paused", [1, 3], ids=["leader", "follower"])
-def test_after_a_silent_session_only_the_controller_lets_a_broker_lead_again(paused):
+def test_a_broker_needs_the_controller_after_a_silent_session(paused):
     async def story(world):
         await create(world, *world.machines)
         await lose_the_controller(world)
@@ -115,14 +115,26 @@ def test_after_a_silent_session_only_the_controller_lets_a_broker_lead_again(pau
     Scenario(3).play(story)
 
 
+def test_a_fetch_that_is_read_after_a_pause_extends_nothing():
+    async def story(world):
+        leader, follower, _ = world.machines
+        await create(world, leader, follower)
+        await lose_the_controller(world)
+        follower.pause()
+        await asyncio.sleep(1)  # The leader answers the waiting fetch.
+        leader.pause()
+        follower.resume()
+        await asyncio.sleep(SESSION_S)
+        leader.resume()
+        assert await produce(leader, acks=1) is REFUSED
+
+    Scenario(3).play(story)
+
+
 def test_a_minority_takes_no_records_although_it_has_all_replicas():
     async def story(world):
         leader, follower, *others = [*world.others(world.controller), world.controller]
         await create(world, leader, follower)
-        await create(world, leader, *others, name="earlier")  # So all voters have fetched once.
-        async with world.admin() as admin:
-            await admin.delete_topics(["earlier"])
-        await world.until(lambda: replicas_of(leader).find("earlier", 0) is None)
         cut(world, [leader, follower], others)
         await asyncio.sleep(SESSION_S + 0.1)
         assert await produce(leader, acks=-1) is REFUSED
@@ -143,7 +155,7 @@ def test_a_leader_stops_when_its_followers_know_that_it_is_fenced():
     Scenario(5).play(story)
 
 
-def test_a_leader_stops_when_its_followers_know_that_one_partition_has_moved():
+def test_a_leader_stops_when_its_followers_know_that_a_partition_moved():
     """The followers keep fetching its other partition, and no controller is left to fence it."""
 
     async def story(world):
