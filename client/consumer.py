@@ -474,13 +474,16 @@ class Consumer(Client[ConsumerSession]):
     async def committed(self, partition: Partition) -> int | None:
         """Return the group's committed offset of any partition, or None.
 
-        First waits until open transactions that commit offsets of this partition have ended.
+        First waits until open transactions that commit offsets of this partition have ended. This
+        consumer's automatic commit of its start counts only once a regular commit is due, so None
+        still shows a group's first run.
         """
-        _, coordinator = self._require_group()
+        group, coordinator = self._require_group()
         name = TopicPartition(*partition)
         timeout_ms = self._settings.timeout_ms
         found = await fetch_committed(coordinator, [name], timeout_ms, require_stable=True)
-        return found[name].offset if name in found else None
+        offset = found[name].offset if name in found else None
+        return None if offset in group.provisional_starts(name) else offset
 
     def group_metadata(self) -> GroupMetadata:
         """Return the group and this membership, for `Producer.send_offsets_to_transaction`.
@@ -504,6 +507,8 @@ class Consumer(Client[ConsumerSession]):
                 "listener's on_partitions_assigned, or use assign() instead of subscribing"
             )
         self._subscription.seek(name, offset)
+        if self._running is not None and self._running.group is not None:
+            self._running.group.note_seek(name)
         self._wake()
 
     async def seek_to_beginning(self, *partitions: Partition) -> None:

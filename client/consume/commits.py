@@ -19,7 +19,8 @@ they had been committed just before the deletion, which removes the offsets of a
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Final
 
 from ...protocol.api.offset_commit import (
@@ -35,7 +36,7 @@ from ..group.offsets import Commit, CommittedOffsets, GroupMetadata, OffsetAndMe
 from ..network.network import Network
 from ..network.reactions import OFFSET_COMMIT, Reaction
 from ..network.retry_warnings import is_unavailability
-from .subscription import Subscription
+from .subscription import PartitionState, Subscription
 
 log = logging.getLogger(__name__)
 
@@ -43,6 +44,9 @@ COMMIT_ALL_MS: Final = 3_600_000
 """The interval at which auto-commit repeats unchanged offsets.
 
 The coordinator deletes old offsets of a group without members (offsets.retention.minutes)."""
+
+REPEAT_MS: Final = 2000
+"""The time limit of a commit that only repeats stored offsets."""
 
 _LAST_VERSION_BY_NAME = 9
 _FIRST_VERSION_WITH_INSTANCE = 7
@@ -70,6 +74,8 @@ class Commits:
         `on_refused` is called when the coordinator does not accept that member or its generation.
         It returns whether the next generation may commit the same offsets.
         """
+        self.provisional: dict[TopicPartition, set[int]] = {}
+        """The offsets that `start_commits` has sent, until a regular commit is due there."""
         self._network = network
         self._coordinator = coordinator
         self._subscription = subscription
@@ -102,16 +108,38 @@ class Commits:
         """Commit the positions in the background, unless such a commit is running."""
         if self._background is not None and not self._background.done():
             return
-        if (commit := self._uncommitted()).offsets:
+        if offsets := self._due():
+            commit = Commit(offsets, self._subscription.topic_id_of)
             deadline_ms = self._network.now_ms() + timeout_ms
             work = self._commit_quietly(commit, deadline_ms, is_repeated=True)
             self._background = self._network.loop.create_task(work)
 
-    async def commit_quietly(self, timeout_ms: int) -> None:
-        """Commit the positions; log an error instead of raising it."""
+    async def commit_quietly(
+        self,
+        timeout_ms: int,
+        repeated: Sequence[PartitionState] = (),
+        *,
+        with_positions: bool = True,
+    ) -> None:
+        """Commit before partitions are given up; log an error instead of raising it.
+
+        The partitions in `repeated` are included even if their offsets have not changed.
+        """
+
+        def unchanged() -> dict[TopicPartition, OffsetAndMetadata]:
+            return {each.name: each.last_commit for each in repeated if each.last_commit}
+
         deadline_ms = self._network.now_ms() + timeout_ms
-        await self._wait_for_background(timeout_ms)
-        await self._commit_quietly(self._uncommitted(), deadline_ms)
+        if with_positions:
+            await self._wait_for_background(timeout_ms)
+        if with_positions and (changed := self._due()):
+            commit = Commit(unchanged() | changed, self._subscription.topic_id_of)
+            await self._commit_quietly(commit, deadline_ms)
+        elif repeated and not self._coordinator.is_unreachable:
+            # A failure at worst repeats the first records of a partition, as a crash would.
+            with suppress(KafkaError, TimeoutError):
+                async with asyncio.timeout(REPEAT_MS / 1000):
+                    await self.try_once(unchanged, REPEAT_MS)
 
     async def try_once(self, offsets: Callable[[], CommittedOffsets], timeout_ms: int) -> None:
         """Commit what `offsets` returns after the earlier commits; raises during a rebalance."""
@@ -127,22 +155,23 @@ class Commits:
         if self._background is not None:
             self._background.cancel()
 
-    def _uncommitted(self) -> Commit:
-        """Return the positions that differ from the committed offsets.
+    def _due(self) -> dict[TopicPartition, OffsetAndMetadata]:
+        """Return the positions for an automatic commit: those that differ from the stored offsets.
 
         Every COMMIT_ALL_MS, return all positions.
         """
         positions, partitions = self.positions(), self._subscription.partitions
+        for name in positions:
+            self.provisional.pop(name, None)
         now_ms = self._network.now_ms()
         if positions and now_ms >= self._commit_all_at_ms:
             self._commit_all_at_ms = now_ms + COMMIT_ALL_MS
-        else:
-            positions = {
-                name: position
-                for name, position in positions.items()
-                if position.offset != partitions[name].committed
-            }
-        return Commit(positions, self._subscription.topic_id_of)
+            return positions
+        return {
+            name: position
+            for name, position in positions.items()
+            if position.offset != partitions[name].committed
+        }
 
     async def _wait_for_background(self, timeout_ms: int) -> None:
         """Let the commit in the background finish first: its positions are older."""
@@ -164,6 +193,7 @@ class Commits:
             return
         async with self._lock:
             for name in commit.offsets:  # This commit may be stored even if it seems to fail.
+                self.provisional.pop(name, None)
                 if state := self._subscription.partitions.get(name):
                     state.last_commit = None
             while (error := await self._commit_once(commit, deadline_ms)) is not None:

@@ -377,6 +377,7 @@ class GroupSession:
         """Applies that change, even if the user's task is cancelled meanwhile."""
         self._given_up: set[TopicPartition] = set()
         """The partitions that this change takes away; the listener has been called for them."""
+        self._moved_starts: dict[TopicPartition, None] = {}
         self._commit_at_ms: int | None = None
         self._timer: asyncio.TimerHandle | None = None
         if settings.auto_commit_interval_ms is not None:
@@ -464,8 +465,20 @@ class GroupSession:
         if self._commit_at_ms is not None and now_ms >= self._commit_at_ms:
             self.begin_auto_commit()
             self._schedule_commit(self._settings.auto_commit_interval_ms or 0)
-        self._starts.commit_found()
+        self._starts.commit_found(self._moved_starts)
+        self._moved_starts.clear()
         return not self._starts.delays_records
+
+    def provisional_starts(self, name: TopicPartition) -> Collection[int]:
+        """Return the commits in an assigned partition that a seek would still replace."""
+        is_automatic = self._settings.auto_commit_interval_ms is not None
+        applies = is_automatic and name in self._subscription.partitions
+        return self.commits.provisional.get(name, ()) if applies else ()
+
+    def note_seek(self, name: TopicPartition) -> None:
+        """Let a provisional start follow the position at the next poll."""
+        if self.provisional_starts(name):
+            self._moved_starts[name] = None
 
     def leaving(self) -> set[TopicPartition]:
         """Return the partitions that the group has withdrawn, and this member still holds."""
@@ -510,7 +523,6 @@ class GroupSession:
             await self._end_change()
             await self._give_up_all(commits=commits)
             if self._driver is not None:
-                await self._starts.restore_commits(self._subscription.partitions)
                 await self._starts.warn_of_uncommitted(self._subscription.partitions)
         finally:
             driver, self._driver, self._change = self._driver, None, None
@@ -539,9 +551,7 @@ class GroupSession:
 
     async def _give_up_all(self, *, commits: bool) -> None:
         """Commit, and call the listener for all partitions; errors of the commit are logged."""
-        if commits:
-            await self._starts.wait_for_starts(self._subscription.partitions)
-            await self._auto_commit()
+        await self._commit_last(self._subscription.partitions, is_finished=commits)
         # The listener may unsubscribe, and so call this method again.
         listener, self.listener = self.listener, None
         if self._driver is None or listener is None:
@@ -552,10 +562,15 @@ class GroupSession:
             method = listener.on_partitions_revoked if is_member else listener.on_partitions_lost
             await call_listener(method, owned)
 
-    async def _auto_commit(self) -> None:
-        """Commit the positions, if auto-commit is on; errors are logged."""
-        if self._settings.auto_commit_interval_ms is not None:
-            await self.commits.commit_quietly(self._timeout_ms)
+    async def _commit_last(self, names: Collection[TopicPartition], *, is_finished: bool) -> None:
+        """Commit before giving up partitions; `is_finished` if their records are all processed."""
+        if is_finished:
+            await self._starts.wait_for_starts(names)
+        await self.commits.commit_quietly(
+            self._timeout_ms,
+            self._starts.may_be_set_back(names) if self._driver else [],
+            with_positions=is_finished and self._settings.auto_commit_interval_ms is not None,
+        )
 
     async def _wait_for_change(
         self, changing: "asyncio.Task[None]", deadline_ms: int | None
@@ -612,11 +627,9 @@ class GroupSession:
         if change.lost and self.listener is not None:
             await call_listener(self.listener.on_partitions_lost, set(change.lost))
         if change.revoked:
-            await self._starts.wait_for_starts(change.revoked)
-            await self._auto_commit()
+            await self._commit_last(change.revoked, is_finished=True)
             if self.listener is not None:
                 await call_listener(self.listener.on_partitions_revoked, set(change.revoked))
-            await self._starts.restore_commits(change.revoked)
         await self._starts.warn_of_uncommitted([*change.lost, *change.revoked])
 
     def _schedule_commit(self, interval_ms: int) -> None:

@@ -9,7 +9,10 @@ has a committed offset, its next owner therefore skips the records that this one
 A member also commits the beginning of each partition that it sees being added, whoever will own it.
 The owner may have joined later, and then cannot tell that partition from an old one. Kafka has no
 conditional commit, so a delayed one can replace the owner's first commits. The owner therefore
-checks its offset before it gives up a partition that may be new.
+commits a partition that may be new once more before it gives it up.
+
+Programs recognize their first run by a missing offset, and then seek. So a start is provisional
+until a regular commit is due: `Consumer.committed` hides it, and a seek replaces it.
 
 These commits run in the background. One that fails is logged, and reading continues without it.
 """
@@ -18,7 +21,6 @@ import asyncio
 import logging
 from asyncio.tasks import sleep
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -26,7 +28,7 @@ from typing import Final
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..group.coordinator import Coordinator
-from ..group.offsets import OffsetAndMetadata, fetch_committed
+from ..group.offsets import CommittedOffsets, OffsetAndMetadata, fetch_committed
 from ..network.metadata import TopicInfo
 from ..network.network import Network
 from ..network.requests import EARLIEST, list_offsets
@@ -75,9 +77,9 @@ class StartCommits:
         """Whether the start of an assigned partition is being committed."""
         return bool(self._of_owned)
 
-    def commit_found(self) -> None:
-        """Begin to commit the starts that were found since the last call."""
-        states = self._fetcher.positions.take_uncommitted()
+    def commit_found(self, moved: Iterable[TopicPartition] = ()) -> None:
+        """Begin to commit the starts that were found since the last call, or `moved` by a seek."""
+        states = self._fetcher.positions.take_uncommitted() + self._states(moved)
         if states and self._commits is not None:
             attempt = partial(self._commit_owned, self._commits, states)
             self._of_owned.add(self._begin(attempt, [state.name for state in states]))
@@ -110,23 +112,15 @@ class StartCommits:
             if not await self._fetcher.updated.wait(deadline_ms):
                 return
 
-    async def restore_commits(self, names: Collection[TopicPartition]) -> None:
-        """Repeat this member's commits that another one has set back to the beginning."""
-        commits = self._commits
-        if commits is None or not self._fetcher.positions.starts_at_end:
-            return
-        states = [each for each in self._states(names) if each.may_be_new and each.was_read]
-        # A failure at worst repeats the first records of a partition, as a crash would.
-        with suppress(KafkaError, TimeoutError):
-            async with asyncio.timeout(LOOKUP_MS / 1000):
-                asked = [each.name for each in states]
-                found = await fetch_committed(self._coordinator, asked, LOOKUP_MS)
-                if _set_back(states, found):
-                    await commits.try_once(partial(_set_back, states, found), LOOKUP_MS)
+    def may_be_set_back(self, names: Collection[TopicPartition]) -> list[PartitionState]:
+        """Return the partitions in which another member's late commit may have undone progress."""
+        if self._commits is None or not self._fetcher.positions.starts_at_end:
+            return []
+        return [each for each in self._states(names) if each.may_be_new and each.was_read]
 
     async def warn_of_uncommitted(self, names: Collection[TopicPartition]) -> None:
         """Warn, once, if the program gives up partitions for which it has never committed."""
-        if self._commits is not None or self._has_warned:
+        if self._commits is not None or self._has_warned or self._coordinator.is_unreachable:
             return
         lacking = [state.name for state in self._states(names) if state.needs_commit]
         try:
@@ -189,14 +183,15 @@ class StartCommits:
             await sleep(self._network.settings.retry_backoff_ms / 1000)
 
     async def _commit_owned(self, commits: Commits, states: list[PartitionState]) -> None:
-        def starts() -> dict[TopicPartition, OffsetAndMetadata]:
-            assigned = self._subscription.partitions
-            lacking = {state for state in states if state.committed is None}
-            return {
-                name: position
-                for name, position in commits.positions().items()
-                if assigned[name] in lacking
-            }
+        def starts() -> CommittedOffsets:
+            assigned, positions = self._subscription.partitions, commits.positions()
+            lacking = [
+                each.name
+                for each in states
+                if assigned.get(each.name) is each and each.position not in (None, each.committed)
+                if each.committed in (None, *commits.provisional.get(each.name, ()))
+            ]
+            return _provisionally(commits, {name: positions[name] for name in lacking})
 
         await commits.try_once(starts, self._timeout_ms)
 
@@ -206,9 +201,10 @@ class StartCommits:
         # Each attempt asks again, because a late commit would set the owner's offset back.
         lacking = await self._without_commit(names, self._timeout_ms)
 
-        def starts() -> dict[TopicPartition, OffsetAndMetadata]:
+        def starts() -> CommittedOffsets:
             others = [name for name in lacking if name not in self._subscription.partitions]
-            return {name: OffsetAndMetadata(first[name].offset) for name in others}
+            offsets = {name: OffsetAndMetadata(first[name].offset) for name in others}
+            return _provisionally(commits, offsets)
 
         await commits.try_once(starts, self._timeout_ms)
 
@@ -219,15 +215,10 @@ class StartCommits:
         return [name for name in names if name not in found]
 
 
-def _set_back(
-    states: list[PartitionState], found: Mapping[TopicPartition, OffsetAndMetadata]
-) -> dict[TopicPartition, OffsetAndMetadata]:
-    """Return the last commit of each partition whose offset is 0 again."""
-    return {
-        state.name: last
-        for state in states
-        if (last := state.last_commit) and found.get(state.name, last).offset == 0 < last.offset
-    }
+def _provisionally(commits: Commits, starts: CommittedOffsets) -> CommittedOffsets:
+    for name, start in starts.items():
+        commits.provisional.setdefault(name, set()).add(start.offset)
+    return starts
 
 
 def _listed(names: list[TopicPartition]) -> str:

@@ -49,6 +49,13 @@ class Coordinator:
         """Return the last known coordinator; None if it has to be looked up."""
         return self._node_id if self._node_id in self._network.metadata.brokers else None
 
+    @property
+    def is_unreachable(self) -> bool:
+        """Whether the client has no connection at all, or has failed to connect to this node."""
+        node_id, network = self.node_id, self._network
+        has_failed = node_id is not None and network.connection_error(node_id) is not None
+        return has_failed or not network.is_connected
+
     def forget(self) -> None:
         """Look the coordinator up again before the next request: it moved, or cannot be reached."""
         self._node_id = None

@@ -61,7 +61,7 @@ class SimulatedGroup(SimulatedCluster):
     async def write(self) -> None:
         """Write a record to each partition."""
         for index in range(self.partition_count):
-            stored = await self.producer.send_and_wait("t", b"", partition=index)
+            stored = await self.producer.send_and_wait("t", b"0", partition=index)
             self.written.add((index, stored.offset))
 
     async def add_partitions(self, count: int = 1) -> None:

@@ -1,6 +1,7 @@
 """When the start of a group is committed, and when a missing commit is reported."""
 
 import asyncio
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -280,8 +281,8 @@ def test_a_worker_commits_each_start_before_it_calls_the_handler(monkeypatch, ex
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("leaves", ["close", "rebalance"])
-@pytest.mark.parametrize(("late", "kept"), [(0, (1, "note")), (5, (5, ""))])
-def test_a_delayed_commit_of_a_start_does_not_outlast_a_handover(kind, leaves, late, kept):
+@pytest.mark.parametrize("late", [0, 5])
+def test_a_delayed_commit_of_a_start_does_not_outlast_a_handover(kind, leaves, late):
     added = [TopicPartition("t", index) for index in range(2, 6)]
 
     async def story(group):
@@ -304,7 +305,7 @@ def test_a_delayed_commit_of_a_start_does_not_outlast_a_handover(kind, leaves, l
         await asyncio.sleep(1)
         moved = added if leaves == "close" else set(added) - owner.assignment()
         stored = await group.admin.list_group_offsets("g")
-        assert {(stored[each].offset, stored[each].metadata) for each in moved} == {kept}
+        assert {(stored[each].offset, stored[each].metadata) for each in moved} == {(1, "note")}
         assert sorted(group.processed) == sorted(group.written)
 
     SimulatedGroup(kind).run(story)
@@ -363,12 +364,16 @@ async def test_only_with_auto_commit_a_partition_stays_added(cluster, scripted, 
         assert unread.is_added(T1, much_later_ms) == (options is AUTOMATIC)
 
 
-async def test_an_earlier_offset_that_is_no_start_is_kept(scripted, group):
+@pytest.mark.parametrize("is_finished", [True, False])
+async def test_close_repeats_a_commit_without_a_lookup(scripted, group, is_finished):
     async with member_at(scripted, **AUTOMATIC) as consumer:
         await read_new_record(group, consumer)
         await consumer.commit()
-        group.committed[T0] = 2  # As by a transaction of the program.
-    assert group.committed[T0] == 2
+        await read_new_record(group, consumer)
+        lookups = len(scripted.requests_of(OFFSET_FETCH))
+        await consumer._stop(commits=is_finished)
+    assert group.commits == [{T0: 10}, {T0: 11}, {T0: 12 if is_finished else 11}]
+    assert len(scripted.requests_of(OFFSET_FETCH)) == lookups
 
 
 async def test_a_rewind_is_kept_although_its_commit_seemed_to_fail(scripted, group):
@@ -380,3 +385,73 @@ async def test_a_rewind_is_kept_although_its_commit_seemed_to_fail(scripted, gro
             await consumer.commit({T0: 0})
         group.committed[T0] = 0
     assert group.committed[T0] == 0
+
+
+@pytest.mark.parametrize("refusals", [0, 5])
+async def test_a_program_finds_no_commit_and_the_start_follows_its_seeks(scripted, group, refusals):
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        for offset in (0, 7):
+            assert await consumer.committed(T0) is None
+            consumer.seek(T0, offset)
+            group.commit_codes += [ErrorCode.REBALANCE_IN_PROGRESS] * refusals
+            assert await take(consumer, 1) == [offset]
+            assert group.committed[T0] == offset
+
+
+@pytest.mark.parametrize("seeks_first", [True, False])
+async def test_a_commit_of_the_program_is_reported_and_stays(scripted, group, seeks_first):
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        if seeks_first:
+            consumer.seek(T0, 4)
+        await consumer.commit({T0: 10})
+        consumer.seek(T0, 4)
+        assert await take(consumer, 1) == [4]
+        assert await consumer.committed(T0) == 10
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_start_is_reported_once_a_regular_commit_is_due(kind):
+    async def story(group):
+        consumer = Member(group, auto_commit_interval_ms=20_000).consumer
+        await asyncio.sleep(10)
+        assert (await group.admin.list_group_offsets("g"))[T0].offset == 1
+        assert await consumer.committed(T0) is None
+        await asyncio.sleep(11)
+        assert await consumer.committed(T0) == 1
+
+    SimulatedGroup(kind).run(story)
+
+
+def test_the_last_commit_has_changed_and_unchanged_positions():
+    async def story(group):
+        async with group.consumer(auto_commit_interval_ms=60_000) as consumer:
+            await group.write()
+            await take(consumer, 2)
+            await consumer.commit({T0: 2})
+            commits = consumer._running.group.commits
+            delayed = Commit({T0: OffsetAndMetadata(0)}, None)
+            assert not await commits._commit_once(delayed, commits._network.now_ms() + 1000)
+        stored = await group.admin.list_group_offsets("g")
+        assert (stored[T0].offset, stored[T1].offset) == (2, 2)
+
+    SimulatedGroup("eager").run(story)
+
+
+@pytest.mark.parametrize("is_automatic", [True, False])
+def test_close_sends_no_optional_request_to_a_dead_coordinator(is_automatic):
+    async def story(group):
+        async with group.consumer(enable_auto_commit=is_automatic) as consumer:
+            await group.write()
+            await take(consumer, 2)
+            if is_automatic:
+                await consumer.commit()
+            group.machine(1).kill()
+            await asyncio.sleep(1)
+            request = consumer._running.coordinator.request = AsyncMock(
+                side_effect=KafkaError("down")
+            )
+        request.assert_not_called()
+
+    SimulatedGroup("eager").run(story)
