@@ -168,7 +168,7 @@ class Consumer(Client[ConsumerSession]):
             key_deserializer, value_deserializer: A function from bytes to an object.
             allow_auto_create_topics: Create missing topics, if the broker allows it.
             default_api_timeout_ms: The time limit of calls that have no timeout of their own.
-            wall_clock: Returns seconds since 1970, for "by_duration:..." in tests.
+            wall_clock: Returns seconds since 1970, for starts at a time in tests.
         """
         reset_to = reset_time(auto_offset_reset, wall_clock)
         isolation = value_of(ISOLATION, "isolation_level", isolation_level)
@@ -225,7 +225,9 @@ class Consumer(Client[ConsumerSession]):
             random or SystemRandom(),
             commits_starts=enable_auto_commit,
         )
-        self._settings = SessionSettings(fetcher_settings, group, default_api_timeout_ms)
+        self._settings = SessionSettings(
+            fetcher_settings, group, default_api_timeout_ms, wall_clock
+        )
         self._max_poll_records = max_poll_records
         self._subscription = Subscription()
         self._feed = PartitionFeed(

@@ -5,7 +5,7 @@ subscription      the partitions that it reads, and their fetched records
 start             the rule for where reading starts
 positions         collects the facts for that rule, and looks up offsets
 first_assignment  remembers end offsets and seeks from before a member has partitions
-unread            remembers added partitions, in which "latest" starts at the beginning
+unread            remembers new topics and partitions, in which "latest" starts earlier
 fetcher           fetches ahead from all brokers; resets the position after OFFSET_OUT_OF_RANGE
 truncation        detects that records which were read have disappeared (KIP-320)
 commits           commits offsets, on request or at intervals

@@ -32,7 +32,7 @@ from ...protocol.api.offset_commit import (
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..group.coordinator import Coordinator
-from ..group.offsets import Commit, CommittedOffsets, GroupMetadata, OffsetAndMetadata
+from ..group.offsets import Commit, CommittedOffsets, GroupMetadata, OffsetAndMetadata, TopicIdOf
 from ..network.network import Network
 from ..network.reactions import OFFSET_COMMIT, Reaction
 from ..network.retry_warnings import is_unavailability
@@ -141,11 +141,16 @@ class Commits:
                 async with asyncio.timeout(REPEAT_MS / 1000):
                     await self.try_once(unchanged, REPEAT_MS)
 
-    async def try_once(self, offsets: Callable[[], CommittedOffsets], timeout_ms: int) -> None:
+    async def try_once(
+        self,
+        offsets: Callable[[], CommittedOffsets],
+        timeout_ms: int,
+        id_of: TopicIdOf | None = None,
+    ) -> None:
         """Commit what `offsets` returns after the earlier commits; raises during a rebalance."""
         deadline_ms = self._network.now_ms() + timeout_ms
         async with self._lock:
-            commit = Commit(offsets(), self._subscription.topic_id_of)
+            commit = Commit(offsets(), id_of or self._subscription.topic_id_of)
             if commit.offsets and (error := await self._commit_once(commit, deadline_ms)):
                 raise error
         self._note_stored(commit)

@@ -43,6 +43,8 @@ class Start(NamedTuple):
 
     seek_time: int | None = None
     end: LogEnd | None = None
+    lacks_end: bool = False
+    """Whether the lookup of the end offset has failed."""
 
 
 class FirstAssignment:
@@ -52,6 +54,7 @@ class FirstAssignment:
         """Begin without a seek and without end offsets."""
         self._seek_time: int | None = None
         self._ends: dict[TopicPartition, LogEnd] = {}
+        self._is_complete = True
         self._until_ms: int | None = None
         self._starts: dict[TopicPartition, Start] = {}
 
@@ -64,16 +67,19 @@ class FirstAssignment:
         """Note a seek of all partitions, which replaces all that was noted before."""
         self._seek_time, self._ends = time, {}
 
-    def note_ends(self, ends: Mapping[TopicPartition, LogEnd]) -> None:
+    def note_ends(self, ends: Mapping[TopicPartition, LogEnd], *, is_complete: bool = True) -> None:
         """Note end offsets; a partition that already has one keeps it."""
         self._ends = {**ends, **self._ends}
+        self._is_complete = is_complete
 
     def assign(self, owned: Collection[TopicPartition], now_ms: int) -> None:
         """Note an assignment; `owned` are all partitions of the member."""
         if self._until_ms is None:
             self._until_ms = now_ms + HANDOVER_MS
         if owned and now_ms < self._until_ms:
-            self._starts = {name: Start(self._seek_time, self._ends.get(name)) for name in owned}
+            for name in owned:
+                end = self._ends.get(name)
+                self._starts[name] = Start(self._seek_time, end, not (end or self._is_complete))
             self._until_ms, self._ends = now_ms, {}
         self.forget(self._starts.keys() - owned)
 

@@ -23,18 +23,18 @@ from ...protocol.api.offset_for_leader_epoch import EpochEndOffset
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import NO_EPOCH, ZERO_UUID
 from ...protocol.topic_partition import TopicPartition
-from ..errors import LogTruncation, NoOffset
+from ..errors import KafkaTimeout, LogTruncation, NoOffset
 from ..group.consumer_member import ConsumerMember
 from ..group.coordinator import Coordinator
-from ..group.offsets import fetch_committed, fetch_topic_ids
+from ..group.offsets import CommittedOffsets, fetch_committed, fetch_topic_ids
 from ..lifecycle.tasks import task_error
 from ..network.metadata import MAX_BACKOFF_MS
 from ..network.network import Network
 from ..network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
 from ..record import OffsetAndMetadata
-from .first_assignment import FirstAssignment, LogEnd
+from .first_assignment import FirstAssignment, LogEnd, Start
 from .start import Facts, choose_start
-from .subscription import PartitionState, Subscription
+from .subscription import PartitionState, Subscription, TopicSelection
 from .truncation import leader_epoch
 from .unread import UnreadPartitions
 
@@ -45,6 +45,8 @@ READ_COMMITTED: Final = 1
 
 LEADER_WAIT_MS: Final = 5000
 """How long the start of a consumer waits for missing leaders: an election takes less time."""
+MAX_NAMED: Final = 5
+"""The number of partitions that a warning names."""
 
 _MUST_SEEK: Final = "auto_offset_reset is none: call seek()"
 
@@ -116,26 +118,37 @@ class Positions:
         """Note a worker's start, for the next time that the partition is assigned."""
         self._worker_starts[state.name] = state.topic_id, start
 
-    async def note_ends(self, names: Iterable[TopicPartition]) -> None:
-        """Look up the end offsets for the first assignment, for at most LEADER_WAIT_MS."""
-        first, network = self.first_assignment, self._network
-        topic_ids = {name: network.metadata.topic_id(name.topic) for name in names}
+    async def note_ends(self, selection: TopicSelection | None) -> None:
+        """Look up the end offsets for the first assignment; without a selection, it is known."""
+        first, metadata = self.first_assignment, self._network.metadata
+        names = [
+            name for name, each in self._subscription.partitions.items() if each.wants_committed
+        ]
         try:
-            found = await list_offsets(
-                network,
-                dict.fromkeys(topic_ids, LATEST),
-                LEADER_WAIT_MS,
-                self._settings.isolation_level,
-                leader_wait_ms=LEADER_WAIT_MS,
-            )
+            if selection is not None:
+                await self._wait_for_metadata(selection)
+                names = selection.partitions(metadata.topics)
+            ids = {name: metadata.topic_id(name.topic) for name in names}
+            times = dict.fromkeys(names, LATEST)
+            found = await self._list_offsets(times, LEADER_WAIT_MS, timeout_ms=LEADER_WAIT_MS)
         except (KafkaError, ValueError):
-            # Most groups have committed offsets. For the others, the usual lookup reports errors.
+            # Most groups have committed offsets, so the warning waits until one is missing.
+            first.note_ends({}, is_complete=False)
             return
         ends = {
-            name: LogEnd(topic_ids[name], end.offset, end.leader_epoch)
-            for name, end in found.items()
+            name: LogEnd(ids[name], end.offset, end.leader_epoch) for name, end in found.items()
         }
-        first.note_ends(ends)
+        first.note_ends(ends, is_complete=len(ends) == len(names))
+
+    async def _wait_for_metadata(self, selection: TopicSelection) -> None:
+        """Wait until it is known which of the selected topics exist; raises KafkaTimeout."""
+        network, metadata = self._network, self._network.metadata
+        deadline_ms = network.now_ms() + LEADER_WAIT_MS
+        if selection.pattern is not None:
+            await network.refresh(LEADER_WAIT_MS)
+        while set(selection.topics).difference(metadata.topics, metadata.errors):
+            if not await network.changed.wait(deadline_ms):
+                raise KafkaTimeout(f"no metadata within {LEADER_WAIT_MS} ms")
 
     def take_uncommitted(self) -> list[PartitionState]:
         """Return the partitions whose start is known and should be committed, each only once."""
@@ -156,7 +169,8 @@ class Positions:
             if self._coordinator is not None:
                 state.wants_committed = True
             else:
-                self._start(state, is_added=state.name.topic in read_topics)
+                facts, is_added = self._facts(state, Start()), state.name.topic in read_topics
+                self._start(state, facts._replace(is_added_without_group=is_added))
 
     def check_topics(self) -> None:
         """Update `replaced`; call this after each change of the metadata."""
@@ -313,51 +327,52 @@ class Positions:
         found = await fetch_committed(
             self._coordinator, names, timeout_ms, require_stable=True, member=self._member
         )
-        started = {
-            str(state): self._start(state, found.get(state.name))
-            for state, seeks in asked
-            if state.seeks == seeks
-        }
-        if not_moved := [
-            name for name, each in started.items() if each.committed and each.seek_time
-        ]:
+        self._start_in_group([state for state, seeks in asked if state.seeks == seeks], found)
+
+    def _start_in_group(self, states: list[PartitionState], found: CommittedOffsets) -> None:
+        """Start partitions, and warn of those that do not start where the program expects."""
+        not_moved: list[TopicPartition] = []
+        late: list[TopicPartition] = []
+        for state in states:
+            committed, first = found.get(state.name), self.first_assignment.take(state.name)
+            facts = self._facts(state, first)._replace(committed=committed)
+            self._start(state, facts)
+            state.may_be_new = committed is None or committed.offset == 0
+            if committed is not None:
+                state.committed = committed.offset
+                if first.seek_time is not None:
+                    not_moved.append(state.name)
+            elif facts.reset_to not in (None, EARLIEST):
+                state.has_moving_start = first.seek_time is None
+                self._uncommitted.append(state)
+            if first.lacks_end and state.reset_to == LATEST:
+                late.append(state.name)
+        if late:
+            log.warning(
+                "the consumer could not look up the end of %s when it started, so it skips any "
+                "records that were written since: to read them, reset the group to that time",
+                listed(late),
+            )
+        if not_moved:
             log.warning(
                 "the seek before the first read does not apply to %s, where the group continues at "
                 "its committed offsets: seek in a listener's on_partitions_assigned, use another "
                 "group_id, or remove the seek",
-                ", ".join(not_moved),
+                listed(not_moved),
             )
 
-    def _start(
-        self,
-        state: PartitionState,
-        committed: OffsetAndMetadata | None = None,
-        *,
-        is_added: bool = False,
-    ) -> Facts:
-        """Collect the facts about a partition, start it where the rule says, and return them."""
-        first = self.first_assignment.take(state.name)
+    def _facts(self, state: PartitionState, first: Start) -> Facts:
         topic_id, worker_start = self._worker_starts.pop(state.name, (None, None))
-        facts = Facts(
+        return Facts(
             reset_to=self._settings.reset_to() if self._settings.reset_to else None,
-            committed=committed,
             worker_start=worker_start if topic_id == state.topic_id else None,
             seek_time=first.seek_time,
             noted_end=first.end.start_in(state.topic_id) if first.end else None,
-            is_new=self.unread.is_added(state.name, self._network.now_ms()),
+            new_since=self.unread.start_of(state.name, self._network.now_ms()),
             is_recreated=self._subscription.is_successor(state),
-            is_added_without_group=is_added,
         )
-        self._move_to_start(state, facts)
-        state.may_be_new = committed is None or committed.offset == 0
-        if committed is not None:
-            state.committed = committed.offset
-        elif self._coordinator is not None and facts.reset_to not in (None, EARLIEST):
-            state.has_moving_start = first.seek_time is None
-            self._uncommitted.append(state)
-        return facts
 
-    def _move_to_start(self, state: PartitionState, facts: Facts) -> None:
+    def _start(self, state: PartitionState, facts: Facts) -> None:
         start = choose_start(facts)
         is_gone = facts.is_recreated and self._network.metadata.partition(*state.name) is None
         if is_gone and self._coordinator is None:
@@ -384,17 +399,31 @@ class Positions:
         times = {state.name: state.reset_to or 0 for state, _ in asked}
         metadata = self._network.metadata
         epochs = {state.name: leader_epoch(metadata, state) for state, _ in asked}
+        found = await self.offsets_at(times, leader_wait_ms)
+        # With "latest", only a topic that may have been hidden starts at a time.
+        hidden = [name for name in found if times[name] >= 0 and self.starts_at_end]
+        oldest = await self._list_offsets(dict.fromkeys(hidden, EARLIEST), leader_wait_ms)
+        for state, seeks in asked:
+            if state.seeks == seeks and (each := found.get(state.name)):
+                if (count := each.offset - oldest.get(state.name, each).offset) > 0:
+                    log.warning(
+                        "%s: up to %d records are skipped, because their timestamps are from "
+                        'before the topic appeared; auto_offset_reset="earliest" would read them',
+                        *(state, count),
+                    )
+                self._report_reset(state, each.offset)
+                state.set_position(each.offset, each.leader_epoch, epochs[state.name])
+
+    async def offsets_at(
+        self, times: Mapping[TopicPartition, int], leader_wait_ms: int | None = None
+    ) -> dict[TopicPartition, OffsetAndTimestamp]:
+        """Return the first offset at or after each time, or the end if all records are older."""
         # Get the end offsets first: a lookup by time finds the records that arrive in between.
         dated = [name for name, time in times.items() if time >= 0]
         ends = await self._list_offsets(dict.fromkeys(dated, LATEST), leader_wait_ms)
         times = {name: time for name, time in times.items() if time < 0 or name in ends}
         found = await self._list_offsets(times, leader_wait_ms)
-        for state, seeks in asked:
-            if state.seeks == seeks and state.name in found:
-                each = found[state.name]
-                each = each if each.offset >= 0 else ends[state.name]
-                self._report_reset(state, each.offset)
-                state.set_position(each.offset, each.leader_epoch, epochs[state.name])
+        return {name: each if each.offset >= 0 else ends[name] for name, each in found.items()}
 
     def _report_reset(self, state: PartitionState, position: int) -> None:
         """Warn if a partition gets this position because its log lacks the previous one."""
@@ -413,12 +442,12 @@ class Positions:
                 self._settings.on_skipped(position - missing)
 
     async def _list_offsets(
-        self, times: Mapping[TopicPartition, int], leader_wait_ms: int | None
+        self, times: Mapping[TopicPartition, int], leader_wait_ms: int | None, timeout_ms: int = 0
     ) -> dict[TopicPartition, OffsetAndTimestamp]:
         return await list_offsets(
             self._network,
             times,
-            self._network.settings.request_timeout_ms,
+            timeout_ms or self._network.settings.request_timeout_ms,
             self._settings.isolation_level,
             leader_wait_ms=leader_wait_ms,
         )
@@ -454,3 +483,9 @@ def _lacks_position(state: PartitionState) -> bool:
     """Return whether to look up the position of a partition."""
     is_wanted = state.wants_committed or state.reset_to is not None
     return state.position is None and state.error is None and is_wanted
+
+
+def listed(names: list[TopicPartition]) -> str:
+    """Return the first few partitions, for a warning."""
+    text = ", ".join(f"{topic}-{index}" for topic, index in sorted(names)[:MAX_NAMED])
+    return f"{text} and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else text

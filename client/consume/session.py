@@ -22,7 +22,7 @@ import contextlib
 import inspect
 import logging
 import math
-from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from random import Random
@@ -106,11 +106,12 @@ class GroupSettings:
 
 @dataclass(frozen=True, slots=True)
 class SessionSettings:
-    """The options of a `ConsumerSession`: for its fetcher, for its group, and a timeout."""
+    """The options of a `ConsumerSession`; `wall_clock` returns seconds since 1970."""
 
     fetcher: FetcherSettings
     group: GroupSettings
     timeout_ms: int
+    wall_clock: Callable[[], float]
 
 
 class ConsumerSession:
@@ -162,20 +163,20 @@ class ConsumerSession:
         if self.group is None:
             await positions.find()
         elif positions.starts_at_end:
-            await self._note_ends()
+            await positions.note_ends(selection)
             if selection is None and (assigned := self._subscription.partitions):
                 positions.first_assignment.assign(assigned, network.now_ms())
         self.fetcher.start()
 
     def select(self, selection: TopicSelection, listener: RebalanceListener | None) -> None:
         """Change the subscribed topics and the listener."""
+        # In older metadata, partitions may be missing that would then seem to be new.
+        self._first_fresh_request = self.network.metadata.last_request + 1
         if self.group is not None:
-            # In older metadata, partitions may be missing that would then seem to be added.
-            self._first_fresh_request = self.network.metadata.last_request + 1
             self.network.request_refresh()
         self._select(selection, listener)
         if self.awaits_first_assignment and self.fetcher.positions.starts_at_end:
-            self.network.start_task(self._note_ends)
+            self.network.start_task(lambda: self.fetcher.positions.note_ends(self._selection))
 
     @property
     def awaits_first_assignment(self) -> bool:
@@ -190,20 +191,8 @@ class ConsumerSession:
         elif self.awaits_first_assignment:
             self.fetcher.positions.first_assignment.seek(time)
             if time == LATEST:
-                await self._note_ends()
-
-    async def _note_ends(self) -> None:
-        """Note the end offsets of all partitions that the consumer may get."""
-        await self._wait_for_topics()
-        if self._selection is None:
-            names = [
-                name
-                for name, state in self._subscription.partitions.items()
-                if state.wants_committed
-            ]
-        else:
-            names = self._selection.partitions(self.network.metadata.topics)
-        await self.fetcher.positions.note_ends(names)
+                await self._wait_for_topics()
+                await self.fetcher.positions.note_ends(self._selection)
 
     async def _wait_for_topics(self) -> None:
         """Wait briefly for the metadata of the subscribed topics, which need not exist yet."""
@@ -300,12 +289,12 @@ class ConsumerSession:
                 self.network.retry_log.note("Metadata", f"topic {name!r}", error)
             else:
                 self.fetcher.updated.fire()  # A waiting call raises this error.
+        subscribed = selection.select(self.network.metadata.topics)
+        self.fetcher.positions.unread.keep_only(set(subscribed), selection.pattern)
+        if self.network.metadata.last_answered >= self._first_fresh_request:
+            self._note_new_partitions(subscribed)
         if self.group is not None:
-            subscribed = selection.select(self.network.metadata.topics)
-            self.fetcher.positions.unread.keep_only(set(subscribed))
             self.group.subscribe(subscribed)
-            if self.network.metadata.last_answered >= self._first_fresh_request:
-                self.group.note_partitions(subscribed)
             return
         selected = selection.partitions(self.network.metadata.topics)
         read = self._subscription.partitions
@@ -314,6 +303,20 @@ class ConsumerSession:
             new = self._subscription.assign(dict.fromkeys([*read, *selected]))
             self.fetcher.positions.begin(new, topics)
             self.fetcher.wake()
+
+    def _note_new_partitions(self, topics: Sequence[str]) -> None:
+        network, settings, now_ms = self.network, self._settings, self.network.now_ms()
+        until_ms = math.inf
+        if not settings.group.commits_starts:
+            # Before a new partition is read, the leader has to notice it, and all have to poll.
+            noticed_ms = now_ms + network.settings.metadata_max_age_ms
+            until_ms = noticed_ms + settings.group.member.max_poll_interval_ms + HANDOVER_MS
+        age_ms = now_ms - network.metadata.as_of_ms + 1  # Both clocks are rounded.
+        timestamp_ms = max(int(settings.wall_clock() * 1000) - age_ms, 0)
+        unread = self.fetcher.positions.unread
+        for starts in unread.note(topics, network.metadata, timestamp_ms, until_ms):
+            if self.group is not None:
+                self.group.commit_new(starts)
 
     def _topic_errors(self) -> list[tuple[str, KafkaError]]:
         """Return the subscribed topics that cannot be read because the cluster reports an error."""
@@ -366,11 +369,6 @@ class GroupSession:
         self._starts = StartCommits(
             network, coordinator, subscription, fetcher, commits, timeout_ms
         )
-        self._new_for_ms = math.inf
-        if not settings.commits_starts:
-            # Before an added partition is read, the leader has to notice it, and all have to poll.
-            notice_ms = network.settings.metadata_max_age_ms
-            self._new_for_ms = notice_ms + settings.member.max_poll_interval_ms + HANDOVER_MS
         self._change: Change | None = None
         """The change of the assignment that has begun, until the partitions are assigned."""
         self._changing: asyncio.Task[None] | None = None
@@ -400,13 +398,12 @@ class GroupSession:
         effects = self._driver.member.subscribe(topics, self._network.now_ms())
         self._driver.perform(effects)
 
-    def note_partitions(self, topics: Sequence[str]) -> None:
-        """Look for partitions that were added to these subscribed topics."""
-        known, unread = self._network.metadata.topics, self._fetcher.positions.unread
-        for name in topics:
-            if name in known:
-                added = unread.note_topic(known[name], self._network.now_ms() + self._new_for_ms)
-                self._starts.commit_added(added, self._offer_added)
+    def commit_new(self, starts: Mapping[TopicPartition, int]) -> None:
+        """Begin to commit the starts of one topic's new partitions."""
+        # A whole topic often appears before the consumer has joined, and then it cannot commit.
+        is_whole_topic = min(starts).partition == 0
+        if self._driver is not None and (self._driver.member.is_member or not is_whole_topic):
+            self._starts.commit_added(starts, self._offer_added)
 
     def _on_positions_found(self) -> None:
         # A listener, or a program that has called `assign`, may check for committed offsets and

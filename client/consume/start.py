@@ -17,8 +17,8 @@ class Facts(NamedTuple):
     seek_time: int | None = None
     noted_end: OffsetAndMetadata | int | None = None
     """See `first_assignment`. It is EARLIEST if the topic was created again since."""
-    is_new: bool = False
-    """See `unread`."""
+    new_since: int | None = None
+    """See `unread`: EARLIEST, or the time until which the topic was missing or hidden."""
     is_recreated: bool = False
     is_added_without_group: bool = False
 
@@ -35,19 +35,22 @@ def choose_start(facts: Facts) -> OffsetAndMetadata | int | None:
     | `seek_to_beginning()` came before the first read     | the oldest record           |
     | `seek_to_end()` came before the first read           | the end at that call        |
     | without a group, the partition was added to a topic  | the oldest record           |
-    | with `"latest"`, the partition is new                | the oldest record           |
+    | with `"latest"`, the partition or its topic is new   | the oldest record           |
+    | with `"latest"`, the topic may have been hidden      | the time it was last absent |
     | with `"latest"`, it is in the first assignment       | the end at `start`          |
     | with `"latest"`, the topic was created again         | the oldest record           |
     | none of these                                        | `auto_offset_reset`         |
     """
     is_latest = facts.reset_to == LATEST
+    is_new = is_latest and facts.new_since is not None
     rows = (
         (facts.committed is not None, facts.committed),
         (facts.worker_start is not None, facts.worker_start),
         (facts.seek_time == EARLIEST, EARLIEST),
-        (facts.seek_time == LATEST, facts.noted_end or LATEST),
+        (facts.seek_time == LATEST, facts.noted_end or facts.new_since or LATEST),
         (facts.is_added_without_group, EARLIEST),
-        (is_latest and facts.is_new, EARLIEST),
+        (is_new and (facts.new_since == EARLIEST or facts.is_recreated), EARLIEST),
+        (is_new, facts.new_since),
         (is_latest and facts.noted_end is not None, facts.noted_end),
         (is_latest and facts.is_recreated, EARLIEST),
     )

@@ -6,7 +6,7 @@ has a committed offset, its next owner therefore skips the records that this one
     with automatic commits    commit the start before any record is returned
     otherwise                 never commit, but warn when such a partition is given up
 
-A member also commits the beginning of each partition that it sees being added, whoever will own it.
+A member also commits the beginning of each new partition (see `unread`), whoever will own it.
 The owner may have joined later, and then cannot tell that partition from an old one. Kafka has no
 conditional commit, so a delayed one can replace the owner's first commits. The owner therefore
 commits a partition that may be new once more before it gives it up.
@@ -31,9 +31,10 @@ from ..group.coordinator import Coordinator
 from ..group.offsets import CommittedOffsets, OffsetAndMetadata, fetch_committed
 from ..network.metadata import TopicInfo
 from ..network.network import Network
-from ..network.requests import EARLIEST, list_offsets
+from ..network.requests import EARLIEST
 from .commits import Commits
 from .fetcher import Fetcher
+from .positions import listed
 from .subscription import PartitionState, Subscription
 
 log = logging.getLogger(__name__)
@@ -42,8 +43,6 @@ START_COMMIT_MS: Final = 5000
 """The longest time for which the commit of a start delays records."""
 LOOKUP_MS: Final = 2000
 """The longest time for which a lookup of offsets delays giving up a partition."""
-MAX_NAMED: Final = 5
-"""The number of partitions that a warning names."""
 
 _REBALANCING: Final = (ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.ILLEGAL_GENERATION)
 
@@ -84,10 +83,13 @@ class StartCommits:
             attempt = partial(self._commit_owned, self._commits, states)
             self._of_owned.add(self._begin(attempt, [state.name for state in states]))
 
-    def commit_added(self, names: list[TopicPartition], on_done: Callable[[], None]) -> None:
-        """Begin to commit the beginnings of partitions that were added to their topics."""
-        if names and self._commits is not None and self._fetcher.positions.starts_at_end:
-            task = self._begin(partial(self._commit_added, self._commits, names), names)
+    def commit_added(
+        self, times: Mapping[TopicPartition, int], on_done: Callable[[], None]
+    ) -> None:
+        """Begin to commit the beginnings of new partitions, which start at these times."""
+        if self._commits is not None and self._fetcher.positions.starts_at_end:
+            names = list(times)
+            task = self._begin(partial(self._commit_added, self._commits, times), names)
             self._of_added[task] = names
             task.add_done_callback(lambda _: task.cancelled() or on_done())
 
@@ -101,7 +103,7 @@ class StartCommits:
             for name, index in names:
                 if name in topics:
                     topics[name] = replace(topics[name], partitions=topics[name].partitions[:index])
-        return topics
+        return {name: topic for name, topic in topics.items() if topic.partitions}
 
     async def wait_for_starts(self, names: Collection[TopicPartition]) -> None:
         """Wait briefly for the positions of partitions, so that their last commit includes them."""
@@ -134,7 +136,7 @@ class StartCommits:
                 "%s has no committed offset for %s, which this consumer gives up, so the next "
                 'owner may skip records: set auto_offset_reset="earliest", or commit the '
                 "position() of each partition in a listener's on_partitions_assigned",
-                *(self._coordinator.subject, _listed(lacking)),
+                *(self._coordinator.subject, listed(lacking)),
             )
 
     def close(self) -> None:
@@ -169,7 +171,7 @@ class StartCommits:
             log.warning(
                 "%s could not commit its start in %s, and may skip records there until it has a "
                 "committed offset: %s",
-                *(self._coordinator.subject, _listed(names)),
+                *(self._coordinator.subject, listed(names)),
                 str(error) or f"timed out after {self._timeout_ms} ms",
             )
 
@@ -195,9 +197,12 @@ class StartCommits:
 
         await commits.try_once(starts, self._timeout_ms)
 
-    async def _commit_added(self, commits: Commits, names: list[TopicPartition]) -> None:
-        times = dict.fromkeys(names, EARLIEST)
-        first = await list_offsets(self._network, times, self._timeout_ms)
+    async def _commit_added(self, commits: Commits, times: Mapping[TopicPartition, int]) -> None:
+        offsets_at, metadata = self._fetcher.positions.offsets_at, self._network.metadata
+        first = await offsets_at(dict.fromkeys(times, EARLIEST))
+        found = first | await offsets_at({name: time for name, time in times.items() if time >= 0})
+        # A start that leaves records out is up to the owner: it warns, or its program seeks.
+        names = [name for name in times if found[name].offset == first[name].offset]
         # Each attempt asks again, because a late commit would set the owner's offset back.
         lacking = await self._without_commit(names, self._timeout_ms)
 
@@ -206,7 +211,7 @@ class StartCommits:
             offsets = {name: OffsetAndMetadata(first[name].offset) for name in others}
             return _provisionally(commits, offsets)
 
-        await commits.try_once(starts, self._timeout_ms)
+        await commits.try_once(starts, self._timeout_ms, lambda name, _: metadata.topic_id(name[0]))
 
     async def _without_commit(
         self, names: list[TopicPartition], timeout_ms: int
@@ -219,8 +224,3 @@ def _provisionally(commits: Commits, starts: CommittedOffsets) -> CommittedOffse
     for name, start in starts.items():
         commits.provisional.setdefault(name, set()).add(start.offset)
     return starts
-
-
-def _listed(names: list[TopicPartition]) -> str:
-    text = ", ".join(f"{topic}-{index}" for topic, index in sorted(names)[:MAX_NAMED])
-    return f"{text} and {len(names) - MAX_NAMED} more" if len(names) > MAX_NAMED else text

@@ -137,6 +137,10 @@ class Metadata:
         """The number of the last request, from 1."""
         self.last_answered = 0
         """The number of the last request that got a response."""
+        self.as_of_ms = 0
+        """When that request was sent."""
+        self.has_all_topics = False
+        """Whether it was for all topics."""
         self._incomplete_count = 0
         """How many refreshes in a row have failed or left something unknown."""
 
@@ -211,6 +215,7 @@ class Metadata:
         """Store a response; raises ProtocolError if a topic lacks some of its partitions."""
         self._updated_ms = now_ms
         self.last_answered = self.last_request
+        self.as_of_ms, self.has_all_topics = self._tried_ms or 0, self._requested_all
         self.cluster_id = response.cluster_id
         self.controller_id = response.controller_id
         before, self.brokers = self.brokers, brokers_of(response)

@@ -21,7 +21,7 @@ from minikafka.transport.addresses import format_address
 from ..broker.handlers.with_acls import with_acls
 from ..broker.in_process import CLIENT_ID, batch_of
 from ..support.parts import parts_of
-from ..support.waiting import DEADLINE_S
+from ..support.waiting import DEADLINE_MS, DEADLINE_S
 
 READING = {"group_id": "billing", "auto_offset_reset": "earliest"}
 ORDERS = {"topic": ("orders",)}
@@ -168,3 +168,19 @@ async def test_a_missing_permission_raises_an_error_with_the_name(
         async with asyncio.timeout(DEADLINE_S):
             await program(node)
     assert raised.value.code is ErrorCode[f"{resource}_AUTHORIZATION_FAILED"]
+
+
+@pytest.mark.parametrize("group_id", ["billing", None])
+@pytest.mark.parametrize("subscription", [{"topics": ["orders"]}, {"pattern": "ord.*"}])
+async def test_a_topic_that_an_acl_reveals_is_not_replayed(node, caplog, group_id, subscription):
+    await grant(node, CONSUMER | {"topic": ("other",)})
+    async with Consumer(**node.alice, group_id=group_id) as consumer:
+        consumer.subscribe(**subscription)
+        for _ in range(2):
+            await consumer._running.network.refresh(DEADLINE_MS)
+        await grant(node, CONSUMER, ORDERS | {"producer": True})
+        async with Producer(**node.alice) as producer:
+            await producer.send_and_wait("orders", b"new")
+        await consumer._running.network.refresh(DEADLINE_MS)
+        assert (await consumer.getone(DEADLINE_MS)).value == b"new"
+    assert sum("orders-0: up to 1 records are skipped" in each for each in caplog.messages) == 1

@@ -33,8 +33,11 @@ class SimulatedGroup(SimulatedCluster):
         )
         self.partition_count = 2
         self.members: list[Member] = []
-        self.written: set[tuple[int, int]] = set()
-        self.processed: list[tuple[int, int]] = []
+        self.topics = ["t"]
+        self.subscription: dict[str, Any] = {}
+        """The arguments of each member's `subscribe`, if it reads more than `t`."""
+        self.written: set[tuple[tuple[str, int], int]] = set()
+        self.processed: list[tuple[tuple[str, int], int]] = []
         """Partition and offset of each record."""
 
     def run(self, story: Callable[["SimulatedGroup"], Awaitable[None]]) -> None:
@@ -56,13 +59,21 @@ class SimulatedGroup(SimulatedCluster):
 
     def consumer(self, **options: Any) -> Consumer:
         options = {"metadata_max_age_ms": METADATA_AGE_S * 1000, **KINDS[self.kind], **options}
-        return Consumer("t", group_id="g", **self.options(), **options)
+        options = {"group_id": "g", "wall_clock": lambda: self.now_ms / 1000, **options}
+        return Consumer("t", allow_auto_create_topics=False, **self.options(), **options)
 
     async def write(self) -> None:
         """Write a record to each partition."""
-        for index in range(self.partition_count):
-            stored = await self.producer.send_and_wait("t", b"0", partition=index)
-            self.written.add((index, stored.offset))
+        for topic in self.topics:
+            for index in range(self.partition_count if topic == "t" else 2):
+                stored = await self.producer.send_and_wait(topic, b"0", partition=index)
+                self.written.add(((topic, index), stored.offset))
+
+    async def create_topic(self) -> None:
+        """Create the next of t1, t2 and so on, and write to it before the group has noticed."""
+        self.topics.append(f"t{len(self.topics)}")
+        await self.admin.create_topics([NewTopic(self.topics[-1], 2)])
+        await self.write()
 
     async def add_partitions(self, count: int = 1) -> None:
         """Add partitions, and write to them before the group has noticed."""
@@ -98,12 +109,20 @@ class Member(RebalanceListener):
         if assigned and self.dies_at_assignment:
             self.kill()
 
+    async def prepare(self) -> None:
+        """Run before the loop over the records."""
+
     def kill(self) -> None:
         self.group.loop.kill(self.process)
 
     async def _read(self) -> None:
-        async for record in await self.consumer.start():
-            if self.dies_at_first_record and record.partition not in dict(self.group.processed):
+        await self.consumer.start()
+        if self.group.subscription:  # `start` would fail for a topic that does not exist yet.
+            self.consumer.subscribe(**self.group.subscription, listener=self)
+        await self.prepare()
+        async for record in self.consumer:
+            name = record.topic, record.partition
+            if self.dies_at_first_record and name not in dict(self.group.processed):
                 self.kill()
             await asyncio.sleep(0.01)  # A killed process ends here.
-            self.group.processed.append((record.partition, record.offset))
+            self.group.processed.append((name, record.offset))

@@ -11,6 +11,7 @@ from minikafka.client.network.requests import EARLIEST
 from minikafka.sync import AdminClient, Consumer
 
 from ...support.waiting import DEADLINE_MS, block_until
+from .simulated_group import SimulatedGroup
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
 END = LogEnd(b"id", 7, 0)
@@ -124,3 +125,19 @@ def test_a_seek_of_the_listener_replaces_an_earlier_one(topic, options):
         consumer.subscribe([topic], listener=Listener())
         consumer.seek_to_end()
         assert consumer.getone().value == b"old"
+
+
+@pytest.mark.parametrize("has_commit", [False, True])
+def test_a_slow_lookup_of_the_end_warns_unless_there_is_a_commit(monkeypatch, caplog, has_commit):
+    async def story(group):
+        if has_commit:
+            await group.admin.alter_group_offsets("g", {T0: 1, T1: 1})
+        with monkeypatch.context() as patch:
+            patch.setattr(positions, "LEADER_WAIT_MS", 1)  # less than a round trip
+            consumer = await group.consumer().start()
+        await consumer.getmany(10_000)
+        await consumer.close()
+
+    SimulatedGroup("eager").run(story)
+    warnings = [each.message for each in caplog.records if each.name == positions.log.name]
+    assert ["t-0, t-1" in each for each in warnings] == ([] if has_commit else [True])

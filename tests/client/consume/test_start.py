@@ -14,7 +14,7 @@ VALUES = Facts(
     worker_start=[None, OffsetAndMetadata(2)],
     seek_time=[None, EARLIEST, LATEST],
     noted_end=[None, OffsetAndMetadata(0), EARLIEST],
-    is_new=[False, True],
+    new_since=[None, EARLIEST, 2000],
     is_recreated=[False, True],
     is_added_without_group=[False, True],
 )
@@ -25,11 +25,12 @@ def expected(facts: Facts):
     start = facts.reset_to
     if start == LATEST:
         start = facts.noted_end or (EARLIEST if facts.is_recreated else LATEST)
-        if facts.is_new:
-            start = EARLIEST
+        if facts.new_since:
+            start = EARLIEST if facts.is_recreated else facts.new_since
     if facts.is_added_without_group:
         start = EARLIEST
-    start = {None: start, EARLIEST: EARLIEST, LATEST: facts.noted_end or LATEST}[facts.seek_time]
+    end = facts.noted_end or facts.new_since or LATEST
+    start = {None: start, EARLIEST: EARLIEST, LATEST: end}[facts.seek_time]
     return facts.committed or facts.worker_start or start
 
 

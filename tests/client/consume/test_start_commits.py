@@ -262,7 +262,7 @@ def test_a_worker_commits_each_start_before_it_calls_the_handler(monkeypatch, ex
     async def story(group):
         async def handle(record):
             assert await consumer.committed(("t", record.partition)) is not None
-            group.processed.append((record.partition, record.offset))
+            group.processed.append((("t", record.partition), record.offset))
 
         consumer = group.consumer(isolation_level="read_committed")
         options = {"commit_interval_ms": 5000, "exactly_once": exactly_once}
@@ -361,7 +361,7 @@ async def test_only_with_auto_commit_a_partition_stays_added(cluster, scripted, 
         await until(lambda: consumer._running.network.metadata.partition(*T1))
         much_later_ms = 10**15
         unread = consumer._running.fetcher.positions.unread
-        assert unread.is_added(T1, much_later_ms) == (options is AUTOMATIC)
+        assert (unread.start_of(T1, much_later_ms) is not None) == (options is AUTOMATIC)
 
 
 @pytest.mark.parametrize("is_finished", [True, False])
