@@ -30,6 +30,10 @@ def handle(exchange: Exchange, request: JoinGroupRequest, context: Context) -> N
             watch_if_prompt(exchange, context, request.group_id, joined.member_id)
         exchange.answer(_response(joined, exchange.version))
 
+    def partition_count(name: str) -> int:
+        topic = context.controller.image.topics.get(name)
+        return 0 if topic is None else len(topic.partitions)
+
     config = context.config
     shortest_ms, longest_ms = (
         config.group_min_session_timeout_ms,
@@ -53,6 +57,7 @@ def handle(exchange: Exchange, request: JoinGroupRequest, context: Context) -> N
         protocols=tuple((each.name, bytes(each.metadata)) for each in request.protocols),
         needs_id_first=exchange.version >= FIRST_VERSION_WITH_ID_FIRST,
         can_skip_assignment=exchange.version >= FIRST_VERSION_THAT_SKIPS,
+        partition_count=partition_count,
     )
     watch_if_prompt(exchange, context, request.group_id, request.member_id)
     exchange.when_lost(lambda: context.groups.classic.connection_lost(request.group_id, answer))

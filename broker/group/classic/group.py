@@ -109,6 +109,8 @@ class Join:
     protocols: Protocols
     needs_id_first: bool = False
     can_skip_assignment: bool = False
+    partition_count: Callable[[str], int] = lambda _: 0
+    """Returns the number of partitions that a topic has now."""
 
 
 class MemberView(NamedTuple):
@@ -613,11 +615,13 @@ class ClassicGroup:
         member.update(join)
         self._renew_session(member, now_ms)
         has_changed = before != roster.comparable_subscription(member)
-        # A restart normally needs no rebalance (KIP-345), with three exceptions:
+        # A restart normally needs no rebalance (KIP-345), with four exceptions:
         # - The group is not stable. Its leader may be assigning partitions to the old id, so the
         #   new id would get none, and these partitions would have no reader.
         # - The member wants other topics than those in its assignment.
         # - The members would now choose another strategy than the one that made the assignment.
+        # - Partitions were added while the leader, which watches for them, was away.
+        has_changed |= old_id == old_leader and self._has_unassigned(join.partition_count)
         if self.state is not State.STABLE or has_changed or roster.vote() != roster.protocol_name:
             self._add_reason(member, "has started again")
             return [*effects, *self._rebalance(now_ms)]
@@ -637,6 +641,17 @@ class ClassicGroup:
         # The response waits until the new id is in the log. Otherwise a new coordinator could load
         # the old id, and fence the running process.
         return [*effects, Save(roster.saved(self.generation), then)]
+
+    def _has_unassigned(self, partition_count: Callable[[str], int]) -> bool:
+        """Return whether the last partition of a subscribed topic is in no member's assignment."""
+        counts = {topic: partition_count(topic) for topic in self.subscribed_topics() or ()}
+        last = {f"{topic}-{count - 1}" for topic, count in counts.items() if count}
+        for member in self.roster.members.values():
+            owned = partitions_of(member.assignment)
+            if owned is None and member.assignment:  # The format is unknown.
+                return False
+            last.difference_update(owned or ())
+        return bool(last)
 
     def _static_saved(
         self, member: Member, leader: str, error: ErrorCode, now_ms: int

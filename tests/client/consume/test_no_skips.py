@@ -151,3 +151,20 @@ def test_a_topic_that_is_created_later_is_read_from_its_first_record(kind, way, 
         assert bool(await group.admin.list_group_offsets("g")) == (not options)
 
     SimulatedGroup(kind).run(story)
+
+
+@pytest.mark.parametrize("added", [0, 2])
+def test_a_static_member_gets_the_partitions_that_were_added_during_its_restart(kind, added):
+    async def story(group):
+        options = {"group_instance_id": "static", "auto_offset_reset": "earliest"}
+        before = await first_member(group, **options)
+        generation = before.consumer.group_metadata().generation
+        before.reading.cancel()
+        await before.consumer.close()
+        if added:
+            await group.add_partitions(added)
+        after = (await first_member(group, **options)).consumer
+        await group.until(lambda: len(after.positions()) == 2 + added)
+        assert (after.group_metadata().generation > generation) == bool(added)
+
+    SimulatedGroup(kind).run(story)
