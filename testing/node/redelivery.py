@@ -18,7 +18,9 @@ stores the commits of each member that has the new epoch. For share groups see `
 
 A partition without a committed offset would continue at `auto.offset.reset`, which may be its end.
 So the node commits the offset at which the group began: the lowest that the members' client ids
-have fetched. Only the partition's leader knows it, which may be another node.
+have fetched. Only the partition's leader knows it, which may be another node. Other readers may
+have the same client id, so a connection does not count if it fetched its lowest offset before the
+new group first asked for its committed offsets.
 
 Each group is redelivered once. A group that is deleted, restored or loaded by another coordinator
 counts as a new one. Commits without a member are stored, since no response makes such a consumer go
@@ -26,6 +28,7 @@ back. So are those of transactions, since a crash never separates them from thei
 """
 
 import asyncio
+import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field
@@ -43,6 +46,7 @@ from ...broker.log.topic_partition import TopicPartition
 from ...broker.metadata.image import TopicImage
 from ...broker.requests.context import Context
 from ...broker.requests.error_response import error_response
+from ...broker.requests.exchange import Session
 from ...client.delay.steps import PREFIX as DELAY_PREFIX
 from ...protocol.api.fetch import FetchRequest
 from ...protocol.api.offset_commit import OffsetCommitRequest, OffsetCommitResponse
@@ -67,8 +71,8 @@ from .request_faults import Request, RequestFault
 from .share_redelivery import ShareRedelivery
 
 Offsets: TypeAlias = dict[TopicPartition, int]
-Row: TypeAlias = tuple[int, str, str, int]
-"""The lowest offset that a client id has fetched, this id, the topic id (hex) and the partition."""
+Row: TypeAlias = tuple[int, float, str, str, int]
+"""A connection's lowest fetch in a partition: offset, time, client id, topic id (hex) and index."""
 
 PEER_TIMEOUT_S: Final = 5.0
 """A commit waits no longer for a paused node."""
@@ -121,8 +125,12 @@ class RedeliverFault(Fault):
     def __post_init__(self) -> None:
         if self.group is not None and (type(self.group) is not str or not self.group):
             raise BadInput(f"group must be the name of a consumer group, not {self.group!r}")
-        self.fetched: dict[tuple[str, str, int], int] = {}
-        """The lowest offset fetched from this node, by client id, topic id (hex) and partition."""
+        self.fetched: dict[tuple[int, str, int], Row] = {}
+        """The lowest fetches from this node, by session, topic id (hex) and partition."""
+        self._sessions: dict[int, Session] = {}
+        """Keeps the sessions alive, so that their ids stay unique."""
+        self._began_s: dict[str, float | None] = {}
+        """When each new group first asked for its offsets; None from its first join until then."""
         self._crashes = WeakKeyDictionary[AnyGroup, Crash]()
         self._stages: dict[str, Stage] = {}
 
@@ -134,6 +142,8 @@ class RedeliverFault(Fault):
             Watcher(api="ShareAcknowledge", watch=self._share_request),
             Watcher(api="Fetch", watch=self._fetch),
             Watcher(api="OffsetCommit", watch=self._commit),
+            Watcher(api="JoinGroup", watch=self._join),
+            Watcher(api="ConsumerGroupHeartbeat", watch=self._join),
             Watcher(api="SyncGroup", watch=self._sync),
             Watcher(api="Heartbeat", watch=self._heartbeat),
             Watcher(api="OffsetFetch", watch=self._offset_fetch),
@@ -181,13 +191,21 @@ class RedeliverFault(Fault):
 
     def _fetch(self, request: Request) -> None:
         message: FetchRequest = request.message
+        session, client_id = request.exchange.session, request.exchange.client_id
+        self._sessions[id(session)] = session
         for topic in message.topics:
             found = find_topic(request.context.controller.image, topic.topic, topic.topic_id)
             if isinstance(found, TopicImage):
                 for each in topic.partitions:
-                    key = request.exchange.client_id, found.topic_id.hex(), each.partition
-                    offset = each.fetch_offset
-                    self.fetched[key] = min(offset, self.fetched.get(key, offset))
+                    partition = found.topic_id.hex(), each.partition
+                    key = id(session), *partition
+                    if key not in self.fetched or each.fetch_offset <= self.fetched[key][0]:
+                        self.fetched[key] = each.fetch_offset, time.time(), client_id, *partition
+
+    def _join(self, request: Request) -> None:
+        state = self._find(request.message.group_id, request.context)
+        if state is None or state.group.is_empty:
+            self._began_s[request.message.group_id] = None
 
     def _share_request(self, request: Request) -> None:
         if self._covers(request.message.group_id or ""):
@@ -263,13 +281,13 @@ class RedeliverFault(Fault):
             if (name, each.index) not in committed
         }
         clients = _client_ids(state.group)
-        rows = _rows(self)
+        rows, began_s = list(self.fetched.values()), self._began_s.get(state.group.group_id) or 0
         for leader in {str(each.leader) for _, each in wanted.values()} & self.peers.keys():
             rows += await asyncio.to_thread(_ask, self.peers[leader])
         return {
-            (wanted[topic_id, index][0], index): offset
-            for offset, client_id, topic_id, index in sorted(rows, reverse=True)  # lowest last
-            if client_id in clients and (topic_id, index) in wanted
+            (wanted[topic_id, index][0], index): offset  # The lowest comes last.
+            for offset, at_s, client_id, topic_id, index in sorted(rows, reverse=True)
+            if at_s >= began_s and client_id in clients and (topic_id, index) in wanted
         }
 
     def _sync(self, request: Request) -> None:
@@ -319,6 +337,8 @@ class RedeliverFault(Fault):
     def _offset_fetch(self, request: Request) -> None:
         message: OffsetFetchRequest = request.message
         for group_id in [each.group_id for each in message.groups] or [message.group_id]:
+            if self._began_s.get(group_id, 0) is None:
+                self._began_s[group_id] = time.time()
             state = self._find(group_id, request.context)
             crash = None if state is None else self._crashes.get(state.group)
             if state is None or crash is None or crash.generation is None or crash.is_rewound:
@@ -338,11 +358,7 @@ class RedeliverFault(Fault):
 def list_fetched(node: NodeWithPort, body: dict[str, Any]) -> list[Row]:
     """Return the lowest offsets that clients have fetched here during a fault `redeliver`."""
     faults = [each for each in node.faults.values() if isinstance(each, RedeliverFault)]
-    return [row for fault in faults for row in _rows(fault)]
-
-
-def _rows(fault: RedeliverFault) -> list[Row]:
-    return [(offset, *key) for key, offset in fault.fetched.items()]
+    return [row for fault in faults for row in fault.fetched.values()]
 
 
 def _ask(url: str) -> list[Row]:

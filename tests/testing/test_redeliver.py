@@ -74,6 +74,21 @@ def test_a_commit_without_records_is_stored_and_does_not_use_up_the_fault(shop: 
         assert read([consumer], lambda _: fault.fired) == [b"new", b"new"]
 
 
+@pytest.mark.long_except("classic")
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_an_earlier_reader_with_the_same_client_id_is_not_the_start(shop: Broker, protocol: str):
+    shop.produce("orders", b"old")
+    fault = shop.faults.redeliver()
+    with Consumer("orders", auto_offset_reset="earliest", **shop.client_options) as reader:
+        assert reader.getone(DEADLINE_MS).value == b"old"
+    options = {"group_id": "billing", "group_protocol": protocol, **shop.client_options}
+    with Consumer("orders", **options) as consumer:
+        read([consumer], lambda _: fault.groups)
+        assert fault.groups == {"billing": Stage.NO_PROGRESS}
+        shop.produce("orders", b"new")
+        assert read([consumer], lambda _: fault.fired) == [b"new", b"new"]
+
+
 @pytest.mark.long
 def test_a_group_that_began_at_the_end_goes_back_to_there_on_all_leaders(kafka_cluster: Cluster):
     with AdminClient(bootstrap_servers=kafka_cluster.bootstrap_servers) as admin:
