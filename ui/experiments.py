@@ -19,7 +19,7 @@ from ..protocol.errors import GroupIdNotFound, UnknownTopicOrPartition
 from ..protocol.topic_partition import TopicPartition
 from .changing import ClusterChanger
 from .nodes import FOREIGN
-from .reading import NEW_TOPIC_S, ClusterReader, Fields
+from .reading import ClusterReader, Fields, or_nothing
 
 T = TypeVar("T")
 
@@ -30,7 +30,9 @@ PARTITIONS: Final = 3
 MAX_REPLICAS: Final = 3
 TOPIC_CONFIGS: Final = {"segment.bytes": "350", "retention.bytes": "600"}
 """A segment holds four short records, and retention keeps about two full segments."""
-NEW_TOPIC_RETRIES: Final = 50
+RETRY_S: Final = 0.1
+NEW_TOPIC_RETRIES: Final = 100
+JOIN_TIMEOUT_S: Final = 10.0
 CLOSE_TIMEOUT_S: Final = 3.0
 """Time limit for the clean-up when the UI ends; its parent process kills it after 5 s."""
 
@@ -81,7 +83,7 @@ class Experiments:
     async def add_member(self) -> Fields:
         """Start one more consumer, up to MAX_MEMBERS."""
         async with self._lock:
-            self._add_member(self._require_current())
+            await self._add_member(self._require_current())
         return self.describe()
 
     async def stop_member(self) -> Fields:
@@ -121,7 +123,7 @@ class Experiments:
             starts = {TopicPartition(topic, index): 0 for index in range(PARTITIONS)}
             await _once_known(lambda: admin.alter_group_offsets(group_id, starts))
             for _ in range(FIRST_MEMBERS[kind]):
-                self._add_member(self._current)
+                await self._add_member(self._current)
 
     async def _end(self) -> None:
         if (current := self._current) is not None:
@@ -135,13 +137,24 @@ class Experiments:
             raise ValueError("no experiment is running: start one first")
         return self._current
 
-    def _add_member(self, experiment: Experiment) -> None:
+    async def _add_member(self, experiment: Experiment) -> None:
         names = (f"member-{number + 1}" for number in range(MAX_MEMBERS))
         name = next((each for each in names if each not in experiment.members), None)
         if name is None:
             raise ValueError(f"an experiment has at most {MAX_MEMBERS} members")
         task = experiment.members[name] = asyncio.create_task(self._consume(experiment, name))
         task.add_done_callback(lambda _: experiment.members.pop(name))
+        # A consumer that is stopped before it knows its member id cannot leave, and the group would
+        # wait for it until its session ends.
+        await or_nothing(self._until_joined(experiment.group_id, name), JOIN_TIMEOUT_S)
+
+    async def _until_joined(self, group_id: str, client_id: str) -> None:
+        _, admin = await self._reader.connect()
+        while True:
+            group = (await admin.describe_groups([group_id]))[group_id]
+            if any(each.client_id == client_id for each in group.members):
+                return
+            await asyncio.sleep(RETRY_S)
 
     async def _consume(self, experiment: Experiment, name: str) -> None:
         try:
@@ -167,7 +180,7 @@ async def _once_known(request: Callable[[], Awaitable[T]]) -> T:
     for _ in range(NEW_TOPIC_RETRIES):
         with contextlib.suppress(UnknownTopicOrPartition):
             return await request()
-        await asyncio.sleep(NEW_TOPIC_S)
+        await asyncio.sleep(RETRY_S)
     return await request()
 
 

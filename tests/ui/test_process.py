@@ -97,6 +97,7 @@ async def test_the_page_shows_a_failover(tmp_path):
             assert (await page.get("/api/cluster"))["nodes"][2]["state"] == "running"
 
 
+@pytest.mark.long
 async def test_an_experiment_ends_before_the_nodes_stop(tmp_path):
     options = ("--ui", "127.0.0.1:0", "--nodes", "1", "--port", "0", "--data-dir", str(tmp_path))
     with started("cluster", *options, lines=2) as (process, lines):

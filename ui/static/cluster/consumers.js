@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { groupState } from "../groups.js";
 import { t } from "../language.js";
-import { nameLink } from "../parts.js";
+import { nameLink, wrappable } from "../parts.js";
 import { partitionName } from "./wires.js";
 
 /** Of each group, the most members that read, and the most members without a partition. */
@@ -17,11 +17,10 @@ export function consumers({ value, error }, partitions) {
     .map((each) => ({ ...each, partitions: each.partitions.filter((row) => names.includes(nameOf(row))) }))
     .filter((each) => each.partitions.length);
   const hasOneTopic = partitions.every((each) => each.topic === partitions[0].topic);
-  const label = (row) => (hasOneTopic ? t("cluster.partition", row.partition) : nameOf(row));
   return h("section", { key: "consumers", class: "side consumers" },
     h("h3", null, t("consumers")),
     h("ul", null, error ? h("li", { class: "vacant" }, t("cluster.groupsUnknown")) : [
-      groups.map((each) => groupBox(each, label)),
+      groups.map((each) => groupBox(each, hasOneTopic)),
       value?.left_out > 0
         ? h("li", { class: "vacant" }, h("a", { href: "#/groups" }, t("cluster.moreGroups", value.left_out)))
         : !groups.length && h("li", { class: "vacant" }, t(value ? "cluster.noGroups" : "loading")),
@@ -32,7 +31,7 @@ function nameOf(row) {
   return partitionName(row.topic, row.partition);
 }
 
-function groupBox(group, label) {
+function groupBox(group, hasOneTopic) {
   const { group_id: id, members, partitions } = group;
   // In the order of their partitions, so that few lines cross.
   const readers = [...new Set(partitions.flatMap((row) => row.member_ids))].slice(0, MAX_READERS)
@@ -44,13 +43,13 @@ function groupBox(group, label) {
     h("h4", null, h("small", null, t("cluster.group")), " ", nameLink("groups", id)),
     group.state !== "Stable" && groupState(group.state),
     h("ul", { key: "members" },
-      [...readers, ...idle].map((each) => memberBox(each, group, label)),
+      [...readers, ...idle].map((each) => memberBox(each, group, hasOneTopic)),
       unassigned.length > 0 && h("li", { key: "", class: "unassigned" },
-        members.length > 0 && h("small", null, t("cluster.unassigned")), lags(unassigned, label)),
+        members.length > 0 && h("small", null, t("cluster.unassigned")), lags(unassigned, hasOneTopic)),
       more > 0 && h("li", null, h("small", null, t("cluster.moreMembers", more)))));
 }
 
-function memberBox(member, group, label) {
+function memberBox(member, group, hasOneTopic) {
   const rows = group.partitions.filter((row) => row.member_ids.includes(member.member_id));
   const isUnique = group.members.filter((each) => each.client_id === member.client_id).length === 1;
   const name = h("b", null, (isUnique && member.client_id) || member.name);
@@ -58,7 +57,7 @@ function memberBox(member, group, label) {
   if (rows.length) {
     const more = member.assignment.length - rows.length;
     return h("li", { key, class: "client member", "data-reads": rows.map(nameOf).join(" ") },
-      name, lags(rows, label), more > 0 && h("small", null, t("cluster.morePartitions", more)));
+      name, lags(rows, hasOneTopic), more > 0 && h("small", null, t("cluster.morePartitions", more)));
   }
   if (group.state !== "Stable") return h("li", { key, class: "client member waiting" }, name, h("small", null, t("cluster.waiting")));
   const assigned = new Set(group.members.flatMap((each) => each.assignment.map(String))).size;
@@ -68,7 +67,10 @@ function memberBox(member, group, label) {
     h("small", null, isSurplus ? t("cluster.surplus", group.members.length, assigned) : t("cluster.noPartition")));
 }
 
-function lags(rows, label) {
-  return rows.map((row) => h("small", { class: "reads" },
-    h("span", null, label(row)), " ", h("span", { class: row.lag > 0 ? "lag late" : "lag" }, t("cluster.lag", row.lag))));
+function lags(rows, hasOneTopic) {
+  return rows.map(({ topic, partition, lag }, index) => [
+    !hasOneTopic && topic !== rows[index - 1]?.topic && h("small", { class: "reads" }, wrappable(topic)),
+    h("small", { class: "reads" }, t("cluster.partition", partition), " ",
+      h("span", { class: lag > 0 ? "lag late" : "lag" }, t("cluster.lag", lag))),
+  ]);
 }

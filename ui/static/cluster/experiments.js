@@ -42,7 +42,7 @@ export class Experiments {
         h("h2", null, t("tryIt")),
         Object.keys(CHAPTERS).map((kind) => h("button", {
           "aria-pressed": String(kind === current?.kind),
-          onclick: () => this.#run(() => kind === this.#current.value?.kind || send("POST", `${PATH}/start/${kind}`)),
+          onclick: () => this.#run(() => this.#start(kind)),
         }, t(`try.${kind}`))),
         this.#pending > 0 && h("small", { class: "quiet" }, t("try.busy"))),
       current?.kind && this.#instructions(current));
@@ -62,6 +62,12 @@ export class Experiments {
         button(t("try.stopMember"), members.length > 0, () => send("DELETE", `${PATH}/members`)),
         button(t("try.end"), true, () => send("DELETE", PATH))),
     ];
+  }
+
+  async #start(kind) {
+    if (kind !== this.#current.value?.kind) await send("POST", `${PATH}/start/${kind}`);
+    // A laptop has just enough room for the buttons and the picture.
+    document.querySelector(".try")?.scrollIntoView();
   }
 
   async #writeKeys(partition) {

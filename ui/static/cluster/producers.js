@@ -5,7 +5,7 @@
 import { path, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { report, select } from "../parts.js";
+import { report, select, wrappable } from "../parts.js";
 import { partitionName } from "./wires.js";
 
 const MAX_RECORDS = 1000;
@@ -35,6 +35,8 @@ function colourOf(key) {
 export class Producers {
   #onWrite;
   #pending = 0;
+  /** The topic in the form. It stays when other topics appear, so that no record goes astray. */
+  #topic = null;
   /** The end offset of each partition at the last update. */
   #ends = new Map();
   /** The partitions to which other producers have written since this view was opened. */
@@ -92,8 +94,11 @@ export class Producers {
     };
     const field = (name, value) => h("label", null, t(name), h("input", { name, value, spellcheck: "false" }));
     const names = [...topics.keys()];
+    if (!topics.has(this.#topic)) [this.#topic] = names;
+    const onchange = ({ target }) => { this.#topic = target.value; };
     return names.length > 0 && h("form", { key: "write", class: "write", onsubmit },
-      h("label", null, t("topic"), select({ key: String(names), name: "topic" }, names.map((name) => [name, name]), names[0])),
+      h("label", null, t("topic"), select({ key: String(names), name: "topic", onchange },
+        names.map((name) => [name, name]), this.#topic)),
       field("key", "alice"),
       field("value", "apples"),
       h("button", { class: "main" }, t("write")));
@@ -109,6 +114,7 @@ function keyBox({ topic, partition, offset, key }, hasOneTopic) {
   return h("li", { key: `${name} ${key}`, class: "client", style: { "--key": colourOf(key) }, "data-writes": name },
     h("span", { class: "heading" }, keyMark(key),
       h("span", null, key && h("small", null, t("cluster.key"), " "), h("b", null, key || t("cluster.noKey")))),
-    h("small", null, "→ ", hasOneTopic ? t("cluster.partition", partition) : name),
+    !hasOneTopic && h("small", null, wrappable(topic)),
+    h("small", null, "→ ", t("cluster.partition", partition)),
     h("small", null, t("cluster.lastOffset", offset)));
 }

@@ -79,7 +79,9 @@ function segmentsOf({ log, is_in_sync: isInSync }, partition) {
   const [oldest, ...newest] = log.segments.map((each) => segmentBox(each, each === log.segments.at(-1), own));
   const gap = log.left_out > 0
     && h("small", { key: "gap", title: t("cluster.moreSegments", log.left_out) }, `+${number(log.left_out)}`);
-  return h("span", { class: "segments" }, oldest, gap, newest);
+  // DeleteRecords moves the start of a log, but only whole segments leave the disk.
+  const deleted = partition.start > log.segments[0].from && h("small", null, t("cluster.start", partition.start));
+  return [h("span", { class: "segments" }, oldest, gap, newest), deleted];
 }
 
 function segmentBox({ from, to, name, size_bytes: bytes }, isActive, own) {

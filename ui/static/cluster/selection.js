@@ -40,7 +40,8 @@ export class Selection {
     const { topics = [], topic } = this.#answer.value ?? {};
     const options = [["", t("cluster.allTopics", topics.length)], ...topics.map((name) => [name, name])];
     const onchange = ({ target }) => this.choose({ topic: target.value });
-    return h("div", { key: "choice", class: "choice" },
+    // With this key, a new view does not inherit the ticked box of the previous one.
+    return h("div", { key: this, class: "choice" },
       topics.length > 1 && select({ key: "topic", "aria-label": t("cluster.choice"), onchange }, options, topic ?? ""),
       checkbox(t("internalTopics"), (internal) => this.choose({ internal })));
   }

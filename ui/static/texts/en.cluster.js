@@ -23,7 +23,8 @@ export default {
   "cluster.behind": "out of sync",
   "cluster.offline": "offline",
   "cluster.empty": (next) => (next ? `next: ${format(next)}` : "empty"),
-  "cluster.moreSegments": (more) => `${count(more, "more segment")}`,
+  "cluster.start": (offset) => `readable from offset ${format(offset)}`,
+  "cluster.moreSegments": (more) => count(more, "more segment"),
 
   // Producers and consumers
   "cluster.key": "key",

@@ -22,6 +22,7 @@ export default {
   "cluster.behind": "동기화 안 됨",
   "cluster.offline": "오프라인",
   "cluster.empty": (next) => (next ? `다음: ${format(next)}` : "비어 있음"),
+  "cluster.start": (offset) => `오프셋 ${format(offset)}부터 읽을 수 있음`,
   "cluster.moreSegments": (more) => `세그먼트 ${format(more)}개 생략`,
 
   // Producers and consumers
