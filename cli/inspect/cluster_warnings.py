@@ -6,7 +6,14 @@ from contextlib import suppress
 from itertools import groupby
 from typing import TypeVar
 
-from ...client.admin import AdminClient, BrokerAddress, ClusterDescription, QuorumInfo, TopicInfo
+from ...client.admin import (
+    AdminClient,
+    BrokerAddress,
+    ClusterDescription,
+    ConfigResource,
+    QuorumInfo,
+    TopicInfo,
+)
 from ...client.administration.single_copies import single_copy_warnings
 from ...client.cluster import Cluster
 from ...client.errors import KafkaError
@@ -120,6 +127,36 @@ async def _ask_nodes(
     return sorted(found.items())
 
 
+async def min_isr_warnings(admin: AdminClient, topics: Sequence[TopicInfo]) -> list[str]:
+    """Warn of partitions that have a leader, but too few in-sync replicas for acks=all."""
+    # A partition with all its replicas in sync takes writes, whatever min.insync.replicas is.
+    incomplete = [
+        (ConfigResource.topic(topic.name), each)
+        for topic in topics
+        for each in topic.partitions
+        if each.index in topic.available and len(each.in_sync_replicas) < len(each.replicas)
+    ]
+    try:
+        configs = await admin.describe_configs(sorted({topic for topic, _ in incomplete}))
+    except KafkaError:
+        return []  # This user may not read the configs, or a topic has just been deleted.
+    names, missing = list[str](), set[int]()
+    for topic, each in incomplete:
+        minimum = configs[topic].get("min.insync.replicas")
+        if minimum is not None and len(each.in_sync_replicas) < int(minimum.value or 1):
+            names.append(f"{topic.name}-{each.index}")
+            missing |= set(each.replicas) - set(each.in_sync_replicas)
+    warning = (
+        f"partitions below min.insync.replicas: {_count_and_names(names)}; they refuse writes with "
+        f"acks=all. Check that broker {', '.join(map(str, sorted(missing)))} runs, and read its log"
+    )
+    return [warning] if names else []
+
+
+def _count_and_names(names: Sequence[str]) -> str:
+    return f"{len(names)} ({', '.join(names[:MAX_NAMES])}{', ...' if names[MAX_NAMES:] else ''})"
+
+
 def redundancy_warnings(
     cluster: ClusterDescription, topics: Sequence[TopicInfo], quorum: QuorumInfo | None
 ) -> list[str]:
@@ -145,13 +182,12 @@ def cluster_warnings(
         if each.index not in topic.available
     }
     if waiting:
-        names = ", ".join([*waiting][:MAX_NAMES]) + (", ..." if len(waiting) > MAX_NAMES else "")
         replicas = {each for replicas in waiting.values() for each in replicas}
         away = ", ".join(map(str, sorted(replicas - {each.id for each in cluster.brokers})))
         remedy = f"start broker {away}; if that is not possible" if away else "if this lasts"
         yield (
-            f"partitions without a leader: {len(waiting)} ({names}); {remedy}, run `minikafka "
-            "topic elect --all --unclean`, which may lose acknowledged records"
+            f"partitions without a leader: {_count_and_names([*waiting])}; {remedy}, run "
+            "`minikafka topic elect --all --unclean`, which may lose acknowledged records"
         )
     for node_id in quorum.missing_votes if quorum is not None else ():
         yield (

@@ -55,6 +55,7 @@ from .cluster_warnings import (
     NO_CONTROLLER,
     cluster_warnings,
     link_warnings,
+    min_isr_warnings,
     nodes_down,
     quorum_if_known,
     redundancy_warnings,
@@ -372,12 +373,13 @@ async def _cluster(bootstrap: Bootstrap) -> list[Finding]:
             cluster, topics = await admin.describe_cluster(), await admin.describe_topics()
             quorum = await quorum_if_known(admin)
             down = await nodes_down(admin, cluster, topics, quorum)
+            below_min_isr = await min_isr_warnings(admin, topics)
     except KafkaError as error:
         return [warn(check, f"cannot describe the cluster: {error}")]
     except TimeoutError:
         return [warn(check, NO_CONTROLLER)]
     warnings = [*await storage_warnings(bootstrap), *cluster_warnings(cluster, topics, quorum)]
-    warnings += redundancy_warnings(cluster, topics, quorum)
+    warnings += below_min_isr + redundancy_warnings(cluster, topics, quorum)
     warnings += (f"node {each} is down: start it" for each in down.values())
     warnings += await link_warnings(bootstrap)
     findings = [warn(check, each) for each in warnings]

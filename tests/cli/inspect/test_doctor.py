@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from minikafka import NewTopic
 from minikafka.broker.log import checkpoints
 from minikafka.cli.inspect import doctor
 from minikafka.sync import AdminClient
@@ -16,6 +17,7 @@ from minikafka.testing.broker import Broker
 from minikafka.testing.cluster import Cluster
 
 from ...support.commands import Command, Outcome
+from ...support.waiting import block_until
 
 
 def findings_of(outcome: Outcome) -> dict[str, tuple[str, str]]:
@@ -92,6 +94,20 @@ def test_two_nodes_that_cannot_reach_each_other_get_a_warning(minikafka: Command
             assert cluster.brokers[target].bootstrap_servers in row["what"]
         cluster.heal_link(*pair)
         assert [row["status"] for row in check_cluster()] == ["ok"]
+
+
+@pytest.mark.slow
+def test_partitions_below_min_insync_replicas_get_a_warning(minikafka: Command) -> None:
+    with Cluster() as cluster:
+        servers = cluster.brokers[1].bootstrap_servers
+        with AdminClient(bootstrap_servers=servers) as admin:
+            strict = NewTopic("strict", 1, 3, configs={"min.insync.replicas": "3"})
+            admin.create_topics([strict, NewTopic("usual", 1, 3)])
+            cluster.brokers[3].stop()
+            block_until(lambda: len(admin.describe_cluster().brokers) == 2)
+            outcome = minikafka("doctor", "-b", servers)
+    assert outcome.status == 0
+    assert re.search(r"warn .*min.insync.replicas: 1 \(strict-0\).* broker 3 runs", outcome.out)
 
 
 def test_a_missing_broker_is_bad_only_if_its_address_was_given(
