@@ -21,4 +21,25 @@ descriptors          divides the limit of file descriptors between sockets and f
 http_server          a small HTTP server, for metrics and the test kit
 page_server          serves metrics and health checks over HTTP
 side_server          runs the web UI or the Schema Registry beside a node
+
+Five classes keep outgoing connections, all opened by `Connector`. They are separate because their
+rules for failures differ. The first two are in `client/network`, and the others in `broker/raft`,
+`broker/peers` and `broker/replica`.
+
+                Channel             ControlLink     Link              Brokers       LeaderFetcher
+    from        a client            a client        a node            a broker      a follower
+    to          a broker            a control port  a control port    a broker      a leader
+    one per     broker, lane        node            voter, purpose    broker, API   leader
+    in flight   many                one             one               many          one
+    handshake   request timeout     2 s, plus time  at least 2 s      1 to 5 s per  5 s per
+                per round trip      for the login   per round trip    round trip    round trip
+    identity    KIP-1242            cluster id      WhoVotes          KIP-1242      KIP-1242
+    a timeout   closes it           closes it       closes it after   closes it     closes it
+                                                    2 silent seconds
+    reconnects  after 0.1 to 1 s    once per call   after up to 1 s   on demand     after a pause
+    when idle   suspect after 1 s,  replaced        replaced          kept          never idle
+                probed after 2 s    after 5 s       after 30 s
+
+`Network` probes an idle Channel only before a request that cannot be repeated. A control port
+closes a connection after 60 idle seconds, which is also when TCP keepalive begins on all sockets.
 """
