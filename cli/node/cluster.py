@@ -39,6 +39,7 @@ from .local_cluster import (
     CLUSTER_DIR,
     FIRST_PORT,
     MAX_NODES,
+    TWO_NODES,
     check_are_free,
     choose_directory,
     create_directory,
@@ -124,6 +125,8 @@ def cluster(
     check_are_free(each for pair in ports for each in pair)
     options = [part for pair in pairs for part in ("-c", pair)]
     create_directory(data_dir)
+    if voters == 2:
+        click.echo(f"note: {TWO_NODES}", err=True)
     log = NodeLog()
     with as_messages():
         nodes = Cluster(

@@ -26,6 +26,10 @@ FIRST_TEMPORARY_PORT: Final = 32_768
 NODES_DIR: Final = Path("minikafka-data")
 """The default directory of `minikafka serve`, and of clusters created by version 0.1.0."""
 CLUSTER_DIR: Final = NODES_DIR / "cluster"
+TWO_NODES: Final = (
+    "a cluster of 2 nodes survives no failure, because a majority of 2 voters is both of them; "
+    "3 nodes survive the loss of one"
+)
 
 
 def choose_directory(data_dir: Path, count: int, *, is_secure: bool) -> Path:

@@ -187,6 +187,10 @@ def serve(
         refuse_open_listeners(config)  # Before the warnings, which would hide its message.
     for warning in warnings:
         logging.getLogger("minikafka.node").warning("%s", warning)
+    if nodes == 2:
+        from .local_cluster import TWO_NODES
+
+        logging.getLogger("minikafka.node").info("%s", TWO_NODES)
     with _without_collections():  # Not at the top: a wrong option is reported sooner.
         from ...broker.node import data_dir, node
 
@@ -221,6 +225,8 @@ def _run_with_advice(config: BrokerConfig, on_ready: "OnReady | None") -> int:
     from ...broker.node import data_dir, hooks, node, node_process
 
     is_new = not os.path.exists(os.path.join(data_dir.data_dir_of(config), META_PROPERTIES))
+    # The directory that the same command would use with --nodes.
+    twin_dir = os.path.join(config.data_dir or "minikafka-data/cluster", f"node-{config.node_id}")
 
     def on_wait(errors: Mapping[str, Exception]) -> None:
         from .serve_advice import log_wait
@@ -228,10 +234,12 @@ def _run_with_advice(config: BrokerConfig, on_ready: "OnReady | None") -> int:
         log_wait(config, errors)
 
     def on_start(started: node.Node) -> Iterable[str]:
-        if is_new and config.node_id > 1 and not config.is_clustered:
-            from .serve_advice import log_alone
+        expects_others = is_new and config.node_id > 1
+        if not config.is_clustered and (expects_others or os.path.isdir(twin_dir)):
+            from .serve_advice import log_alone, log_beside_cluster
 
-            log_alone(config)
+            if not log_beside_cluster(config, twin_dir) and expects_others:
+                log_alone(config)
         return () if on_ready is None else on_ready(started)
 
     try:

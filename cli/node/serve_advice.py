@@ -21,12 +21,13 @@ from ...broker.config import addresses
 from ...broker.config.addresses import CONTROL_PORT_DISTANCE, LAST_PORT
 from ...broker.config.broker import BrokerConfig
 from ...broker.config.options import ConfigError, Secret, field_name, option_rules
-from ...broker.node.data_dir import CannotLock, data_dir_of
+from ...broker.log.checkpoints import META_PROPERTIES
+from ...broker.node.data_dir import SECURITY_DIRECTORY, CannotLock, data_dir_of
 from ...broker.node.ports import CannotListen
 from ...broker.raft.link import WrongPeer
 from ...broker.raft.peers import CannotJoinCluster, ForeignDirectory
 from ...broker.security.exposure import check_exposure
-from ...hosting.layout import MAX_VOTERS, membership, node_directory, why_unavailable
+from ...hosting.layout import MAX_VOTERS, membership, node_directory, voter_count, why_unavailable
 from ...hosting.system.terminal import shell_join
 from ...transport.addresses import format_address, is_loopback
 from ..failure import Failure
@@ -74,6 +75,38 @@ def log_alone(config: BrokerConfig) -> None:
     # Scripts and the test kit choose a directory, and may well want a single node with this id.
     level = logging.INFO if config.data_dir else logging.WARNING
     log.log(level, "node %d runs alone, as a cluster of its own. %s", config.node_id, NEW_CLUSTER)
+
+
+def log_beside_cluster(config: BrokerConfig, twin_dir: str) -> bool:
+    """Warn if a standalone node was probably meant to be the stopped node in `twin_dir`.
+
+    It may have taken that node's port. Clients of the running cluster then write some of their
+    records to it. Returns whether it has warned.
+    """
+    twin, voters = Path(twin_dir), set[int]()
+    nodes = [each.parent for each in twin.parent.glob(f"node-*/{META_PROPERTIES}")]
+    with suppress(Failure):
+        voters = stored_voters(twin)
+    if len(voters) < 2 or is_running(twin) or not any(map(is_running, nodes)):
+        return False
+    port = addresses.client_address(config)[1] - (config.node_id - 1)
+    has_port = "listen" in config.given and port > 0 and port != FIRST_PORT
+    command = command_with(
+        node_id=config.node_id,
+        nodes=len(nodes) if voter_count(len(nodes)) == len(voters) else len(voters),
+        port=port if has_port else "",
+        secure=(twin / SECURITY_DIRECTORY).exists(),
+        listen="",
+        controller_listen="",
+    )
+    log.warning(
+        "node %d runs alone, and is not part of the cluster that is running in %s: records written "
+        "to it do not reach that cluster. To restart that cluster's node, stop this one and run %s",
+        config.node_id,
+        twin.parent,
+        command,
+    )
+    return True
 
 
 def log_wait(config: BrokerConfig, errors: Mapping[str, Exception]) -> None:
