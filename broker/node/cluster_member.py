@@ -8,9 +8,10 @@
     IsrChanges             asks the controller for the ISRs that the leaders on this node propose
     LeaderlessPartitions   reports the ends of the logs that have no leader
     FaultyReplicas         hands over the partitions whose replicas cannot do their work
+    StatusLog              logs which nodes are down or back, and a lost majority
     timers                 remove slow followers from ISRs, and check whether the disk hangs
 
-The start waits until there is a quorum, and logs every few seconds what it is waiting for.
+The start waits until there is a quorum, and logs what it is waiting for.
 
 A node that was started alone does not import this module.
 """
@@ -57,6 +58,7 @@ from .faulty_replicas import FaultyReplicas
 from .leaderless import LeaderlessPartitions
 from .lease_extension import LeaseExtension
 from .replica_host import ReplicaHost
+from .status_log import StatusLog
 
 INCARNATION_BYTES = 16
 
@@ -70,9 +72,13 @@ TAKEN_ID_SESSIONS = 2
 """How many session timeouts to wait for the end of another process with the same broker id, which
 may have crashed."""
 DELAY_LOG_INTERVAL_S = 3.0
-"""Interval between log lines that say what the start is waiting for."""
+"""Minimum time between log lines that say what the start is waiting for."""
+DELAY_REPEAT_S = 60.0
+"""Time after which such a line is repeated although its reason is not new."""
+STATUS_INTERVAL_S = 1.0
 DELAY_CHECK_INTERVAL_S = 0.2
 log = logging.getLogger("minikafka.node")
+cluster_log = logging.getLogger("minikafka.cluster")
 session_log = logging.getLogger("minikafka.session")
 
 
@@ -315,6 +321,7 @@ class ClusterMember:
         self._changes: IsrChanges | None = None
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._delay_log: asyncio.Task[None] | None = None
+        self._status_log: asyncio.Task[None] | None = None
         self._tasks: list[asyncio.Task[None]] = []
 
     @property
@@ -332,6 +339,8 @@ class ClusterMember:
         while self._replicas.is_suspended or (self._lacks_vote and self._can_get_vote):
             await asyncio.sleep(self._config.broker_heartbeat_interval_ms / 1000 / 10)
         self._delay_log = await _cancelled(self._delay_log)
+        cluster_log.info("node %d is the active controller", self._controller.image.controller_id)
+        self._status_log = start_task(self._log_status(), "logging the cluster's status")
         if self._lacks_vote:
             log.warning(
                 "node %d has no vote in controller elections, because its data directory is new; "
@@ -354,21 +363,34 @@ class ClusterMember:
 
     async def _log_delays(self, on_wait: Callable[[Mapping[str, Exception]], None]) -> None:
         began_s = logged_s = self._loop.time()
+        logged_reasons: set[str] = set()
         while True:
             await asyncio.sleep(DELAY_CHECK_INTERVAL_S)
             self._controller.fail_if_foreign()
             now_s = self._loop.time()
-            if now_s >= logged_s + DELAY_LOG_INTERVAL_S:
+            reason = self._blocked_by()
+            pause_s = DELAY_REPEAT_S if reason in logged_reasons else DELAY_LOG_INTERVAL_S
+            if now_s >= logged_s + pause_s:
+                logged_reasons.add(reason)
                 logged_s = now_s
                 node_id, waited_s = self._config.node_id, now_s - began_s
-                log.warning(
-                    "node %d is still starting after %.0f s: %s",
-                    node_id,
-                    waited_s,
-                    self._blocked_by(),
-                )
+                log.warning("node %d is still starting after %.0f s: %s", node_id, waited_s, reason)
                 if self._controller.blocked_by:
                     on_wait(self._controller.peer_errors)
+
+    async def _log_status(self) -> None:
+        controller = self._controller
+        status = StatusLog(controller.image, self._config.node_id)
+        while True:
+            now_s = self._loop.time()
+            missing = () if controller.has_leader else controller.peer_errors.keys()
+            for level, text in (
+                *status.majority(now_s, len(controller.voters), missing),
+                *status.other_nodes(now_s),
+                *status.own_replicas(),
+            ):
+                cluster_log.log(level, "%s", text)
+            await asyncio.sleep(STATUS_INTERVAL_S)
 
     def _blocked_by(self) -> str:
         """Return a phrase that says what the start is waiting for."""
@@ -460,6 +482,7 @@ class ClusterMember:
 
     async def leave(self) -> None:
         """Hand over the leadership of this node's partitions to other brokers before a shutdown."""
+        self._status_log = await _cancelled(self._status_log)  # The others may be stopping too.
         if self._session is None or await self._session.leave():
             return
         if leads_partitions(self._controller.image, self._config.node_id):
@@ -471,6 +494,7 @@ class ClusterMember:
     async def stop(self) -> None:
         """Stop the heartbeats, the replication and all timers."""
         self._delay_log = await _cancelled(self._delay_log)
+        self._status_log = await _cancelled(self._status_log)
         while self._tasks:
             await _cancelled(self._tasks.pop())
         for timer in self._timers.values():

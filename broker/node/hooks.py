@@ -19,7 +19,7 @@ class Hooks(NamedTuple):
     first_retention_check_ms: int = FIRST_CHECK_MS
     """Maximum time from the start to the first check of retention."""
     on_wait: Callable[[Mapping[str, Exception]], None] = lambda errors: None
-    """Called every few seconds while the start waits for a quorum, with `Peers.errors`."""
+    """Called when the start logs that it waits for a quorum, with `Peers.errors`."""
     prepare: Callable[[Sequence[MetadataRecord]], Awaitable[None]] | None = None
     """Awaited with committed metadata records, in place of `ReplicaHost.prepare`."""
     amend: Callable[[CommandResult], CommandResult] | None = None

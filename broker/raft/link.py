@@ -187,7 +187,7 @@ class Link:
         try:
             self._connection = await self._connector.connect_control(*self._address, CONNECT_MS)
         except (OSError, AuthenticationFailed) as error:
-            reason = str(error) or "it does not answer"
+            reason = getattr(error, "strerror", None) or str(error) or "it does not answer"
             raise ControllerUnavailable(f"cannot connect to {self}: {reason}") from error
         try:
             if self._secret is not None:

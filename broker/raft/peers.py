@@ -315,6 +315,10 @@ class Peers:
         """Await a request to the node `name`; keep its error in `errors`, and raise it again."""
         try:
             result = await request
+        except NoAnswerInTime as error:
+            # A request also times out in the pause after a failure, whose error says more.
+            self.errors.setdefault(name, error)
+            raise
         except ControllerUnavailable as error:
             self.errors[name] = error
             raise

@@ -539,8 +539,8 @@ class Raft:
         return self._fetch_from(to, now_ms)
 
     def _fetch_from(self, to: int, now_ms: int) -> list[Effect]:
-        # After a lost fetch, this one needs a new connection. With 50 ms between the nodes, the
-        # handshake leaves no time to wait for records, so every further fetch would be lost too.
+        # After a lost fetch, this one waits for the late response or for a new connection. That
+        # may leave no time to wait for records, so every further fetch would be lost too.
         # The leader responds at once to a node that claims not to know the high watermark.
         is_late = now_ms >= self._leader_heard_ms + self._timeouts.fetch_request_ms
         known = 0 if is_late else self.log.high_watermark

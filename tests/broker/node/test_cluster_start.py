@@ -51,8 +51,9 @@ def stopped(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def log_interval(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let a node log every second, not every three seconds, what its start is waiting for."""
+    """Let a node log every second what its start is waiting for."""
     monkeypatch.setattr(cluster_member, "DELAY_LOG_INTERVAL_S", 1.0)
+    monkeypatch.setattr(cluster_member, "DELAY_REPEAT_S", 1.0)
 
 
 @asynccontextmanager

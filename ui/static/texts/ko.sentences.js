@@ -38,6 +38,11 @@ export default {
   "node {} is the active controller; before, it was node {}": "활성 컨트롤러가 노드 {2}에서 노드 {1}으로/로 바뀌었습니다",
   "node {} asks for an election, because the controller, node {}, is unreachable":
     "컨트롤러인 노드 {2}에 연결할 수 없습니다. 그래서 노드 {1}이/가 컨트롤러 선출을 요청합니다",
+  "node {} is down or cut off": "노드 {1}이/가 멈췄거나 연결이 끊겼습니다",
+  "node {} has been down or cut off for {} min": "노드 {1}이/가 {2}분째 멈춰 있거나 연결이 끊겨 있습니다",
+  "node {} is back after {} s": "노드 {1}이/가 {2}초 만에 돌아왔습니다",
+  "node {} has caught up: all its replicas are in sync": "노드 {1}이/가 따라잡았습니다. 이 노드의 모든 복제본이 동기화되었습니다",
+  "a majority of the voters is reachable again": "투표자의 과반수에 다시 연결할 수 있습니다",
   "node {} votes with directory {}": "노드 {1}이/가 {2} 디렉터리로 투표합니다",
   "node {} has a new directory: the old one has no vote": "노드 {1}의 디렉터리가 바뀌었습니다. 이전 디렉터리에는 투표권이 없습니다",
   "all nodes support storage format {}: from now on, earlier releases refuse their data directories":
