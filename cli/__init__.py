@@ -4,6 +4,7 @@ main           finds the command for the first argument, and prints errors
 failure        exit statuses, and the exceptions for them
 command        the event loop, the connection and the options of client commands
 permissions    what each command needs, for the error of a missing permission
+majority       says why a command waits if most voters are down
 client_config  reads the settings for TLS and SASL from a properties file
 
 node/          runs nodes and clusters

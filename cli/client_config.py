@@ -32,6 +32,7 @@ class ClientConfig:
     connector: "Connector"
     properties: Mapping[str, str] = field(repr=False)
     is_from_variable: bool = False
+    path: str = ""
 
     def is_for(self, servers: str) -> bool:
         """Return whether the file names one of these brokers."""
@@ -86,7 +87,7 @@ def read_client_config(path: str, is_from_variable: bool = False) -> ClientConfi
         connector = connector_of(security_options_of(properties))
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from error
-    return ClientConfig(servers, connector, properties, is_from_variable)
+    return ClientConfig(servers, connector, properties, is_from_variable, path)
 
 
 def _addresses(servers: str) -> set[tuple[str, int]]:

@@ -45,6 +45,7 @@ from ..testing.forked_process import BrokerFailed
 from ..transport.connector import PLAINTEXT, Connector
 from .client_config import ClientConfig, client_config_option, config_of
 from .failure import Failure, NoBroker
+from .majority import MajorityWatch
 from .permissions import needed_by
 
 REQUEST_TIMEOUT_MS: Final = 10_000
@@ -92,6 +93,12 @@ class Bootstrap:
         return {"bootstrap_servers": self.servers, "connector": self.connector}
 
     @property
+    def arguments(self) -> list[str]:
+        """The options with which a suggested command reaches this cluster."""
+        servers = [] if self.servers == DEFAULT_SERVERS else ["-b", self.servers]
+        return [*servers, "--client-config", self.config.path] if self.config else servers
+
+    @property
     def group_protocol(self) -> Literal["classic", "consumer"]:
         """The property group.protocol of the file; raises click.UsageError for an unknown one."""
         try:
@@ -109,9 +116,12 @@ def run(work: Coroutine[Any, Any, T]) -> T:
     Raises NoBroker if no broker can be reached, and Failure for other errors of the client. Ctrl-C
     cancels `work`, and so does a signal that the command handles: both raise KeyboardInterrupt.
     """
+    majority = MajorityWatch()
     try:
         with asyncio.Runner(loop_factory=new_loop) as runner:
             wake_for_signals(runner.get_loop())
+            if (bootstrap := _current_bootstrap()) is not None:  # The runner cancels this task.
+                runner.get_loop().create_task(majority.run(bootstrap.servers, bootstrap.connector))
             return runner.run(work)
     except asyncio.CancelledError as error:
         raise KeyboardInterrupt from error
@@ -122,12 +132,13 @@ def run(work: Coroutine[Any, Any, T]) -> T:
     except CannotConnect as error:
         raise NoBroker(f"{error}{_other_node_hint()}") from error
     except KafkaError as error:
-        raise Failure(f"{error}{REMEDIES.get(error.code) or _how_to_allow(error)}") from error
+        remedy = REMEDIES.get(error.code) or _how_to_allow(error)
+        raise Failure(f"{error}{remedy or majority.explain(error, str(error))}") from error
     except Failure as failure:
         cause = failure.__cause__
         while cause is not None and not isinstance(cause, KafkaError):
             cause = cause.__cause__
-        if cause is not None and (remedy := _how_to_allow(cause)):
+        if cause and (remedy := _how_to_allow(cause) or majority.explain(cause, failure.message)):
             raise Failure(failure.message + remedy) from failure
         raise
     except BrokerFailed as error:
@@ -300,13 +311,20 @@ def compression_option(command: Command) -> Command:
     )(command)
 
 
+def _current_bootstrap() -> Bootstrap | None:
+    """Return the cluster of the running command, if it has the option -b."""
+    context = click.get_current_context(silent=True)
+    bootstrap = context and context.params.get("bootstrap")
+    return bootstrap if isinstance(bootstrap, Bootstrap) else None
+
+
 def _how_to_allow(error: KafkaError) -> str:
     """Return the `minikafka acl add` for the running command if it was denied, else ""."""
     context = click.get_current_context(silent=True)
     if context is None or not is_denial(error):
         return ""
-    bootstrap = context.params.get("bootstrap")
-    connector = bootstrap.connector if isinstance(bootstrap, Bootstrap) else PLAINTEXT
+    bootstrap = _current_bootstrap()
+    connector = PLAINTEXT if bootstrap is None else bootstrap.connector
     return how_to_allow(error, Remedy(connector, *needed_by(context)))
 
 

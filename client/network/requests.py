@@ -44,6 +44,7 @@ from .metadata import MAX_TRACKED_TOPICS, Metadata
 from .network import ANY_NODE, CONNECT_MS, CONTROLLER, Network
 from .outcome import Outcome
 from .reactions import ADMIN, ADMIN_CHANGE, LIST_OFFSETS, OFFSET_FOR_LEADER_EPOCH, Reactions
+from .watch import Watch
 
 EARLIEST: Final = EARLIEST_TIMESTAMP
 LATEST: Final = LATEST_TIMESTAMP
@@ -128,7 +129,8 @@ async def change(
     deadline_ms = network.now_ms() + timeout_ms
     while True:
         connection = await network.live_connection(node_id, max(deadline_ms - network.now_ms(), 1))
-        outcomes = await send_change(connection, max(deadline_ms - network.now_ms(), 1))
+        with Watch(network.loop, network.retry_log.note_delay):
+            outcomes = await send_change(connection, max(deadline_ms - network.now_ms(), 1))
         has_moved = any(ADMIN_CHANGE[outcome.error_code].asks_again for outcome in outcomes)
         if not has_moved or network.now_ms() >= deadline_ms:
             return outcomes

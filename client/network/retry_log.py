@@ -14,7 +14,7 @@ from weakref import WeakSet
 from ...hosting.system.processes import register_at_fork
 from ...protocol.errors import KafkaError
 from ..options.config import parse_servers
-from .retry_warnings import RetryWarnings, is_unavailability
+from .retry_warnings import RETRIED_WITHIN_MS, RetryWarnings, is_unavailability
 
 log = logging.getLogger(__name__)
 
@@ -47,6 +47,7 @@ class RetryLog:
         self.addresses = dict.fromkeys(servers)
         self._cluster = ",".join(f"{host}:{port}" for host, port in self.addresses)
         self._warnings = RetryWarnings()
+        self._delayed_until_ms = 0
 
     def open(self, brokers: Iterable[Address]) -> None:
         """Join the other clients of the cluster, after these brokers were found."""
@@ -64,6 +65,8 @@ class RetryLog:
 
     def note(self, api: str, where: str, error: KafkaError) -> None:
         """Note an error before a request is sent again; `where` names the partition or group."""
+        if is_unavailability(error):
+            self.note_delay()
         self._log(lambda now_ms: self._warnings.request_failed(now_ms, id(self), api, where, error))
 
     def note_metadata(self, error: KafkaError | None = None) -> None:
@@ -83,6 +86,7 @@ class RetryLog:
     def note_unreachable(self, address: str, error: KafkaError) -> None:
         """Note that a connection is needed, and that the last attempt has failed."""
         if is_unavailability(error):
+            self.note_delay()
             warnings, cluster = self._warnings, self._cluster
             self._log(lambda now_ms: warnings.broker_unreachable(now_ms, cluster, address, error))
         else:
@@ -91,6 +95,15 @@ class RetryLog:
     def note_reached(self, address: str) -> None:
         """Note that a connection has opened."""
         self._log(lambda _: self._warnings.broker_reached(address))
+
+    def note_delay(self) -> None:
+        """Note that a request is late, or waits for a broker, a leader or a coordinator."""
+        self._delayed_until_ms = self._now_ms() + RETRIED_WITHIN_MS
+
+    @property
+    def is_delayed(self) -> bool:
+        """Whether `note_delay` has just been called."""
+        return self._now_ms() < self._delayed_until_ms
 
     def is_lost(self, least_ms: int = 0) -> bool:
         """Return whether the cluster has been down for `least_ms`, or is only just back."""
@@ -113,6 +126,13 @@ def is_cluster_lost(servers: str | list[str]) -> bool:
     """
     found = _process().find(parse_servers(servers))
     return found is not None and found.is_lost()
+
+
+def is_client_delayed(servers: str) -> bool:
+    """Return whether a running client waits for the cluster with these bootstrap servers."""
+    wanted = set(parse_servers(servers))
+    with _process().lock:
+        return any(each.is_delayed and wanted & each.addresses.keys() for each in _process().logs)
 
 
 _PROCESS: Final = _Process()

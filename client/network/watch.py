@@ -8,7 +8,7 @@ a response or a new connection is late, `Network` does this every LATE_MS:
     close the connection if the metadata has replaced its broker; the caller sends the request again
     look up the broker's name, and close its connections if it has moved to another address
 
-Changes of an AdminClient are not watched, because they are never sent again.
+None of this applies to the changes of an AdminClient, because they are never sent again.
 """
 
 import asyncio

@@ -62,11 +62,33 @@ def test_three_terminals_survive_restarts_and_share_their_data_with_cluster(
 
 
 @pytest.mark.slow
+@pytest.mark.posix
+def test_the_terminals_explain_a_forgotten_option_and_a_lost_majority(terminal, port, minikafka):
+    commands = [f"serve --node-id {each} --nodes 3 --port {port}" for each in (1, 2, 3)]
+    one, two, three = nodes = [*map(terminal, commands)]
+    for node in nodes:
+        node.wait_for()
+        assert "is the active controller" in node.output
+    one.press_ctrl_c()
+    alone = terminal(f"serve --listen 127.0.0.1:{port}")
+    assert suggested(alone.wait_for("runs alone")) == commands[:1]
+    alone.wait_for()
+    alone.press_ctrl_c()
+
+    two.process.kill()
+    three.wait_for("1 of 3 voters is reachable, and a majority needs 2")
+    outcome = minikafka("topic", "create", "orders", "-b", f"127.0.0.1:{port + 2}")
+    assert outcome.status == 1
+    assert outcome.err.endswith("Only 1 of 3 nodes can be reached: start node 1, node 2\n")
+
+
+@pytest.mark.slow
 def test_secured_nodes_that_start_together_trust_each_other(terminal, port, minikafka):
     for node in [
         terminal(f"serve --node-id {each} --nodes 2 --port {port} --secure") for each in (1, 2)
     ]:
         node.wait_for()
+        assert "survives no failure" in node.output
     assert minikafka("serve", "--nodes", "2", "--port", str(port + 2)).status == 2
 
 

@@ -173,6 +173,19 @@ def test_a_share_group_accepts_the_records_written_to_stdout(
     assert on_broker("consume", "parcels", "--share").status == 2
 
 
+def test_a_group_with_commits_says_how_to_replay(on_broker, minikafka, shared_broker) -> None:
+    shared_broker.produce("replayed", b"pears")
+    read = ("consume", "replayed", "--group", "replayers", "--exit-at-end")
+    first, second = (on_broker(*read, "--from", "beginning") for _ in range(2))
+    assert (first.out, first.err, second.out, second.status) == ("pears\n", "", "", 0)
+    assert on_broker(*read).err == ""
+    _, *reset = second.err.split("`")[1].split()
+    assert reset[-2:] == ["-b", shared_broker.bootstrap_servers]
+    assert minikafka(*reset).status == 0
+    third = on_broker(*read, "--from", "beginning")
+    assert (third.out, third.err) == ("pears\n", "")
+
+
 def test_a_group_rejects_a_start_position(on_broker: Command) -> None:
     refused = on_broker("consume", "shared", "--group", "billing", "--from", "7")
     assert refused.status == 2
