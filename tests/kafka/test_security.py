@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 import threading
+from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -18,6 +19,8 @@ from confluent_kafka import admin as confluent
 import minikafka as mk
 from minikafka import AdminClient, Consumer, ErrorCode, KafkaError, NewTopic, Producer, Worker, sync
 from minikafka.cli.client_config import read_client_config
+from minikafka.transport.connection import BrokerIdentity
+from minikafka.transport.errors import WrongBroker
 from minikafka.transport.login import Login
 from minikafka.ui.listener import Listener
 from minikafka.ui.process import UiProcess
@@ -63,6 +66,16 @@ async def test_each_mechanism_needs_its_credentials(secure, mechanism):
     await round_trip(f"secure-{mechanism}", **secure.options(mechanism))
     wrong = {"sasl_plain_password": "wrong", "sasl_oauth_token_provider": lambda: token(-3600)}
     assert type(await error_of(**secure.options(mechanism, **wrong))) is mk.WrongCredentials
+
+
+async def test_kafka_refuses_a_connection_for_another_broker(apache_kafka):
+    async with AdminClient(bootstrap_servers=apache_kafka.bootstrap_servers) as admin:
+        cluster = await admin.describe_cluster()
+    (broker,) = cluster.brokers
+    connect = partial(admin.connector.connect, broker.host, broker.port)
+    (await connect(expected=BrokerIdentity(cluster.cluster_id, broker.id))).abort("it works")
+    with pytest.raises(WrongBroker, match="is not broker 77"):
+        await connect(expected=BrokerIdentity(cluster.cluster_id, 77))
 
 
 async def test_a_client_certificate_is_required(secure):

@@ -112,14 +112,13 @@ async def test_a_client_also_leaves_a_wrong_broker_that_cannot_check_its_identit
 
 
 @played
-async def test_a_client_of_an_older_cluster_leaves_the_former_address_of_a_broker(world):
-    with patch.object(Connection, "can_check_identity", False):
-        network = await started_network(world)
-        network.metadata.brokers[2] = replace(network.metadata.brokers[2], host="node-3")
-        assert (await network.connection(2, 1000)).host == "node-3"
-        for _ in range(2):
-            await network.refresh(5000)
-        assert (await network.connection(2, 1000)).host == "node-2"
+async def test_a_client_with_sasl_leaves_the_former_address_of_a_broker(world):
+    network = await started_network(world, SlowLogin(0))
+    network.metadata.brokers[2] = replace(network.metadata.brokers[2], host="node-3")
+    assert (await network.connection(2, 1000)).host == "node-3"
+    for _ in range(2):
+        await network.refresh(5000)
+    assert (await network.connection(2, 1000)).host == "node-2"
 
 
 @played
