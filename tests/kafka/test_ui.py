@@ -68,6 +68,17 @@ async def test_the_page_shows_a_cluster_of_apache_kafka(apache_kafka):
         assert [(each["group_id"], each["lag"]) for each in groups] == [("ui", 29)]
         found = await page.get("/api/topics/ui-orders/messages?filter=order%2017")
         assert found["searched"] + found["unread"] == 30
+        picture = await page.wait_for(
+            "/api/picture?topic=ui-orders",
+            lambda found: [each["end"] for each in found["partitions"]] == [10, 10, 10],
+        )
+        assert picture["partitions"][0]["replicas"] == [
+            {"node": 1, "is_in_sync": True, "log": None}
+        ]
+        await page.wait_for(
+            "/api/picture/groups?topic=ui-orders",
+            lambda found: "ui" in [each["group_id"] for each in found["groups"]],
+        )
         body = {"name": "from-ui", "partitions": 1}
         assert (await page.request("POST", "/api/topics", body)).status == 200
         record = {"value": {"text": "hello"}}

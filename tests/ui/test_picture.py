@@ -227,6 +227,21 @@ def test_many_partitions_are_shown_by_page_or_by_topic(page, cluster):
     expect(page.locator(".notes")).to_be_empty()
 
 
+def test_replicas_that_are_out_of_sync_and_report_no_segments(page):
+    def answer(route):
+        """Describe the partitions like Apache Kafka with slow followers."""
+        found = route.fetch().json()
+        for each in found["partitions"]:
+            each |= {"start": 7, "end": 8}
+            for replica in each["replicas"]:
+                replica |= {"log": None, "is_in_sync": replica["node"] == each["leader"]}
+        route.fulfill(json=found)
+
+    page.route(re.compile(r"/api/picture\?"), answer)
+    expect(page.locator(".replica.behind .duty")).to_have_text(["▲ out of sync"] * 6)
+    expect(page.locator(".replica small")).to_have_text(["Offsets: 7"] * 3)
+
+
 def test_a_killed_leader(page, cluster, admin):
     controller = admin.describe_quorum().leader_id
     partitions = admin.describe_topics(["orders"])[0].partitions
