@@ -2,7 +2,7 @@
 
     ```sh        a server is left running in the first terminal, until the next one starts; other
                  commands are typed into the second terminal. Each node of a cluster gets its own
-                 terminal, and node 1 is stopped before the cluster's records are read
+                 terminal. Node 1 is stopped before the records are read, and then started again
     ```bash      left out: these commands run the tests
     ```console   typed into the second terminal: each `$ ` line, and the output that it must have
     ```python    a program, run in the second terminal; if its first line is `# NAME.py`, it is
@@ -135,6 +135,9 @@ def follow(text: str, directory: Path) -> None:
     check_editable_install(directory / "minikafka")
     first.run('make burst ARGS="--rate 500 --seconds 1"')
     for kind, block in BLOCK.findall(text, screen.end()):
+        if nodes and NODE.match(block):
+            nodes[0].start(block.strip(), " ready: ")
+            continue
         if NODE.match(block):
             first.stop()
             is_serving = False
@@ -175,7 +178,7 @@ def follow(text: str, directory: Path) -> None:
             assert sorted(output.splitlines()) == sorted(expected.splitlines()), output
     if is_serving:
         first.stop()
-    for terminal in nodes[1:]:
+    for terminal in nodes:
         terminal.stop()
     for terminal in (first, second, *nodes):
         terminal.close()
