@@ -176,7 +176,7 @@ def header_at(header: BatchHeader, base_offset: int) -> BatchHeader:
 
 def crc_matches(view: Buffer, header: BatchHeader) -> bool:
     """Whether the CRC in `header` is correct for `view`, which must be the whole batch."""
-    return crc32c(memoryview(view)[CRC_END:]) == header.crc
+    return native_crc32c(memoryview(view)[CRC_END:], 0) == header.crc
 
 
 def validate_batch(view: memoryview) -> BatchHeader:

@@ -113,12 +113,6 @@ class Columns(NamedTuple):
     values: list[bytes | None]
     headers: list[tuple[RecordHeader, ...]]
 
-    @classmethod
-    def empty(cls, count: int) -> "Columns":
-        """Return `count` empty records, with zero offsets and timestamps."""
-        nothing: list[bytes | None] = [None] * count
-        return cls([0] * count, [0] * count, nothing, nothing[:], [()] * count)
-
 
 def iterate(
     view: Buffer, header: BatchHeader | None = None, max_bytes: int = MAX_DECOMPRESSED_BYTES
@@ -144,16 +138,18 @@ def iterate_columns(
             f"{len(view)} bytes"
         )
         raise ProtocolError(message)
-    body = bytes(decompress(header.compression, memoryview(view)[HEADER_BYTES:], max_bytes))
+    codec, stored = header.compression, view[HEADER_BYTES:]
+    body = bytes(decompress(codec, stored, max_bytes) if codec else stored)
     if not 0 <= header.record_count <= len(body) // MIN_RECORD_BYTES:
         raise ProtocolError(
             f"a record batch of {len(body)} bytes cannot contain {header.record_count} records"
         )
     position, left, error = 0, header.record_count, None
     while left and error is None:
-        count = min(left, RECORDS_AT_ONCE)
+        count = left if left < RECORDS_AT_ONCE else RECORDS_AT_ONCE
         left -= count
-        columns = Columns.empty(count)
+        empty = [0] * count, [0] * count, [None] * count, [None] * count, [()] * count
+        columns: Columns = _new_tuple(Columns, empty)
         position, error = _decode_records(columns, body, position, header)
         if header.is_log_append_time:
             columns.timestamps[:] = [header.max_timestamp] * len(columns.offsets)

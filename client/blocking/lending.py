@@ -96,7 +96,9 @@ class LendingConsumer(Consumer):
                     records.append(record)
                     if monotonic_s() >= until_s:
                         return Loan(state, records)
-                if len(records) >= wanted_count or not fetcher.open_next_batch(state):
+                # A batch that is opened too late to finish would need a short loan of its own.
+                is_late = monotonic_s() >= until_s - DECODE_S / 4
+                if is_late or len(records) >= wanted_count or not fetcher.open_next_batch(state):
                     return Loan(state, records)
         except KafkaError as error:
             return Loan(state, records, error)

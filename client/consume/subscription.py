@@ -3,12 +3,12 @@
     Subscription     the assigned partitions
     PartitionState   one of them: position, fetched batches, errors
     TopicSelection   the subscribed topics, by name or by pattern
-    RecordDecoder    turns a fetched batch into consumer records
+    RecordDecoder    turns fetched batches into consumer records
     Loan             records that are decoded ahead, for another thread to take
 
     position      the offset of the next record to hand out      moves with each record, and seek
     fetch offset  the offset to request from the leader next     moves with each response
-    between them  the batches fetched and not decoded yet, and the one being decoded
+    between them  the batches fetched and not decoded yet, and those being decoded
 
 The consumer gets the records of a partition in ascending order of offset, and none twice unless it
 seeks back. A seek, a pause or a new assignment raises `Subscription.epoch`: a task that is handing
@@ -294,6 +294,26 @@ class PartitionState:
             return False
         return self.decoding is not None or bool(self.batches)
 
+    def take_batches(self, max_records: int, max_bytes: int) -> list[tuple[bytes, BatchHeader]]:
+        """Remove the next batch, and the visible ones after it that fit into the limits.
+
+        They all have the same leader epoch, because commits send that with the position.
+        """
+        batch, header, is_hidden = self.batches.popleft()
+        taken, count, size_bytes = [(batch, header)], header.record_count, len(batch)
+        epoch = header.partition_leader_epoch
+        while self.batches and not is_hidden:
+            batch, header, is_hidden = self.batches[0]
+            count += header.record_count
+            fits = count <= max_records and size_bytes + len(batch) <= max_bytes
+            if is_hidden or not fits or header.partition_leader_epoch != epoch:
+                break
+            self.batches.popleft()
+            taken.append((batch, header))
+            size_bytes += len(batch)
+        self.buffered_bytes -= size_bytes
+        return taken
+
     def set_position(
         self, offset: int, epoch: int = NO_EPOCH, checked_epoch: int | None = None
     ) -> None:
@@ -388,7 +408,7 @@ Deserializer = Callable[[bytes], Any]
 
 
 class RecordDecoder:
-    """Decodes the records of one batch, from the partition's position on.
+    """Decodes the records of consecutive batches, from the partition's position on.
 
     Each record taken moves the position, so the caller may stop at any record and continue later.
     A record that cannot be decoded raises KafkaError. The position stays there, and the partition
@@ -401,8 +421,7 @@ class RecordDecoder:
     def __init__(
         self,
         state: PartitionState,
-        view: memoryview,
-        header: BatchHeader,
+        batches: list[tuple[bytes, BatchHeader]],
         key_deserializer: Deserializer | None,
         value_deserializer: Deserializer | None,
         max_bytes: int = MAX_DECOMPRESSED_BYTES,
@@ -410,7 +429,7 @@ class RecordDecoder:
         """Decode lazily; `max_bytes` limits the decompressed size."""
 
         def open_at_position() -> Iterator[ConsumerRecord]:
-            records = chain.from_iterable(_decode(state, view, header, max_bytes))
+            records = chain.from_iterable(_decode(state, batches, max_bytes))
             if key_deserializer is None and value_deserializer is None:
                 return records
             return _deserialize(state, records, key_deserializer, value_deserializer)
@@ -495,46 +514,37 @@ _make = tuple.__new__  # pyright: ignore[reportUnknownMemberType, reportUnknownV
 
 
 def _decode(
-    state: PartitionState, view: memoryview, header: BatchHeader, max_bytes: int
+    state: PartitionState, batches: list[tuple[bytes, BatchHeader]], max_bytes: int
 ) -> Iterator[Iterator[ConsumerRecord]]:
     """Yield the records in runs; decode each run when the previous one was taken."""
-    (topic, partition), wanted = state.name, state.decode_offset or 0
-    timestamp_type = LOG_APPEND_TIME if header.is_log_append_time else CREATE_TIME
-    epoch, next_offset = header.partition_leader_epoch, wanted
-    try:
-        for columns in iterate_columns(view, header, max_bytes):
-            next_offset = max(next_offset, columns.offsets[-1] + 1)
-            if header.base_offset < wanted:
-                below = bisect_left(columns.offsets, wanted)
-                for column in columns:
-                    del column[:below]
-            offsets, timestamps, keys, values, headers = columns
-            yield map(
-                _make,
-                repeat(ConsumerRecord),
-                zip(
-                    repeat(topic),
-                    repeat(partition),
-                    offsets,
-                    timestamps,
-                    repeat(timestamp_type),
-                    keys,
-                    values,
-                    headers,
-                    repeat(epoch),
-                    strict=False,
-                ),
-            )
-    except TooLarge as error:
-        remedy = ProtocolError(f"{error}, raise max_decompressed_bytes")
-        code = ErrorCode.MESSAGE_TOO_LARGE
-        raise _stop_at(state, next_offset, header.next_offset, code, remedy) from error
-    except ProtocolError as error:
-        code = ErrorCode.CORRUPT_MESSAGE
-        raise _stop_at(state, next_offset, header.next_offset, code, error) from error
-    # Compaction may have removed the last records of the batch: move past their offsets as well.
-    state.decode_offset = max(next_offset, header.next_offset)
-    state.decoding = None
+    next_offset = wanted = state.decode_offset or 0
+    kind, topic, partition = repeat(ConsumerRecord), repeat(state.name[0]), repeat(state.name[1])
+    epoch = repeat(batches[0][1].partition_leader_epoch)
+    append_time, create_time = repeat(LOG_APPEND_TIME), repeat(CREATE_TIME)
+    for batch, header in batches:
+        time_type = append_time if header.is_log_append_time else create_time
+        try:
+            for columns in iterate_columns(batch, header, max_bytes):
+                offsets, times, keys, values, headers = columns
+                if offsets[-1] >= next_offset:
+                    next_offset = offsets[-1] + 1
+                if header.base_offset < wanted:
+                    below = bisect_left(offsets, wanted)
+                    for column in columns:
+                        del column[:below]
+                fields = topic, partition, offsets, times, time_type, keys, values, headers, epoch
+                yield map(_make, kind, zip(*fields))  # noqa: B905 (a keyword makes it slower)
+        except TooLarge as error:
+            remedy = ProtocolError(f"{error}, raise max_decompressed_bytes")
+            code = ErrorCode.MESSAGE_TOO_LARGE
+            raise _stop_at(state, next_offset, header.next_offset, code, remedy) from error
+        except ProtocolError as error:
+            code = ErrorCode.CORRUPT_MESSAGE
+            raise _stop_at(state, next_offset, header.next_offset, code, error) from error
+        # Compaction may have removed the last records of the batch: move past their offsets too.
+        if header.next_offset > next_offset:
+            next_offset = header.next_offset
+    state.decode_offset, state.decoding = next_offset, None
 
 
 def _deserialize(

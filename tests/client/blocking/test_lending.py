@@ -16,6 +16,7 @@ import pytest
 
 from minikafka import ClientNotRunning, KafkaError, TopicPartition
 from minikafka.client.blocking import lending
+from minikafka.client.consume import fetcher
 from minikafka.serializers import pure
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Cluster
@@ -191,6 +192,7 @@ def test_a_loan_leaves_out_aborted_records(shared_broker):
 def test_partitions_take_turns_although_loans_end_within_batches(shared_broker, monkeypatch):
     monkeypatch.setattr(lending, "monotonic_s", itertools.count().__next__)
     monkeypatch.setattr(lending, "DECODE_S", 12)
+    monkeypatch.setattr(fetcher, "TURN_MS", 0)
     with consumer_of(shared_broker, fill(shared_broker, 2, 130), group_id=None) as consumer:
         turns = itertools.groupby(consumer.getone().partition for _ in range(COUNT))
         assert max(len(list(turn)) for _, turn in turns) < COUNT / 2
@@ -199,6 +201,7 @@ def test_partitions_take_turns_although_loans_end_within_batches(shared_broker, 
 def test_a_slow_program_gets_one_batch_of_each_partition_in_turn(shared_broker, monkeypatch):
     monkeypatch.setattr(lending, "monotonic_s", itertools.count().__next__)
     monkeypatch.setattr(lending, "TURN_S", 1)
+    monkeypatch.setattr(fetcher, "TURN_MS", 0)
     with consumer_of(shared_broker, fill(shared_broker, 2, 1), group_id=None) as consumer:
         assert [consumer.getone().partition for _ in range(10)] == [0, 1] * 5
 

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import struct
 import zlib
+from itertools import groupby
 from typing import Any
 
 import pytest
@@ -535,3 +536,16 @@ async def test_new_partitions_are_read_from_the_beginning():
             record = await consumer.getone(timeout_ms=10_000)
             assert record.value == b"7"
             assert len(consumer.assignment()) == 2
+
+
+@pytest.mark.parametrize(("turn_ms", "turns"), [(10**9, [1, 2, 4, 8, 8, 8]), (0, [1] * 6)])
+async def test_turns_of_single_records_grow_only_for_a_fast_program(
+    cluster, scripted, monkeypatch, turn_ms, turns
+):
+    monkeypatch.setattr(fetcher, "TURN_MS", turn_ms)
+    monkeypatch.setattr(fetcher, "TURN_RECORDS", 8)
+    cluster.leaders[1] = 1
+    scripted.handlers[FETCH] = fetch_with(b"".join(batch_at(7 + n, b"") for n in range(30)))
+    async with consumer_of(scripted) as consumer:
+        partitions = [(await consumer.getone()).partition for _ in range(sum(turns))]
+    assert [len(list(turn)) for _, turn in groupby(partitions)] == turns

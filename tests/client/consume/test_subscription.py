@@ -156,8 +156,7 @@ def decoder(
     """Return a partition that is decoding this batch."""
     state = PartitionState(TopicPartition("t", 3))
     state.set_position(position)
-    view = memoryview(batch)
-    state.decoding = RecordDecoder(state, view, read_header(view), None, value_deserializer)
+    state.decoding = RecordDecoder(state, [(batch, read_header(batch))], None, value_deserializer)
     return state
 
 
@@ -177,7 +176,7 @@ def test_a_batch_above_the_decompression_limit_is_too_large():
     batch = build_batch([Record(0, 0, None, bytes(2000))], CompressionType.zstd)
     state = PartitionState(TopicPartition("t", 3))
     state.set_position(0)
-    decoding = RecordDecoder(state, memoryview(batch), read_header(batch), None, None, 1000)
+    decoding = RecordDecoder(state, [(batch, read_header(batch))], None, None, 1000)
     with pytest.raises(KafkaError, match=r"limit of 1000 bytes.* max_decompressed") as caught:
         next(iter(decoding))
     assert caught.value.code is ErrorCode.MESSAGE_TOO_LARGE
@@ -397,3 +396,39 @@ def test_a_partition_that_returns_after_a_later_rebalance_is_not_paused():
     subscription.assign([])
     subscription.assign([name])
     assert subscription.paused() == set()
+
+
+def with_batches(*batches: bytearray, hidden: int | None = None) -> PartitionState:
+    state = PartitionState(TopicPartition("t", 3))
+    state.set_position(10)
+    state.batches += [(each, read_header(each), n == hidden) for n, each in enumerate(batches)]
+    state.buffered_bytes = sum(map(len, batches))
+    return state
+
+
+@pytest.mark.parametrize(
+    ("third", "hidden", "turns"),
+    [
+        (batch_of(1), None, [3, 2]),
+        (batch_of(1), 2, [2, 1, 2]),
+        (batch_of(4), None, [2, 1, 2]),
+        (build_batch([Record(0, 0, None, bytes(1000))], leader_epoch=4), None, [2, 1, 2]),
+        (build_batch([Record(0, 0, None, b"")], leader_epoch=5), None, [2, 1, 2]),
+    ],
+    ids=["small", "hidden", "many records", "large", "other epoch"],
+)
+def test_small_visible_batches_of_one_epoch_share_a_turn(third, hidden, turns):
+    small = batch_of(1)
+    state = with_batches(small, small, third, small, small, hidden=hidden)
+    assert [len(state.take_batches(3, 1000)) for _ in turns] == turns
+    assert state.buffered_bytes == 0
+
+
+def test_a_damaged_batch_in_a_turn_stops_only_after_the_records_before_it():
+    damaged = batch_of(1, 11)
+    damaged[-1] = 0x7E  # the length of a header's value
+    state, taken = with_batches(batch_of(1, 10), damaged, batch_of(1, 12)), []
+    with pytest.raises(KafkaError) as caught:
+        RecordDecoder(state, state.take_batches(3, 1000), None, None).take(taken, 3)
+    assert ([each.offset for each in taken], state.position) == ([10], 11)
+    assert caught.value.seek_to == (state.name, 12)
