@@ -6,7 +6,6 @@ deleted    it stops leading a deleted topic within two session timeouts of the d
 """
 
 from collections import Counter
-from collections.abc import Callable
 from typing import Any
 
 from ..support.parts import parts_of
@@ -14,12 +13,14 @@ from .machine import Machine
 
 
 class Leases:
-    """Watches the leaders of a cluster; `report` gets each violation."""
+    """Watches the leaders of a cluster."""
 
-    def __init__(self, machines: list[Machine], report: Callable[[str], None]) -> None:
+    def __init__(self, machines: list[Machine]) -> None:
+        self.violations: set[str] = set()
         self.counts: Counter[str] = Counter()
         self._machines = machines
-        self._report = report
+        self._seen: set[tuple[Any, int]] = set()
+        """The replicas that have led, each with the leader epoch."""
         self._extended: set[Any] = set()
         """The replica managers whose lease was extended at their last check."""
         self._replaced_at: dict[tuple[Any, int], int] = {}
@@ -27,24 +28,31 @@ class Leases:
         self._deleted_s: dict[bytes, float] = {}
         """When a leader was first seen with a deleted topic, by the topic's id."""
 
-    def note_leader(self, new: Any) -> None:
+    def _note_leader(self, new: Any) -> None:
         """Note that this replica has begun to lead."""
+        self._seen.add((new, new.leader_epoch))
         for machine in self._machines:
             old = parts_of(machine.node).replicas.find(*new.log_name) if machine.is_ready else None
-            if old is not None and old.is_leader and old.leader_epoch < new.leader_epoch:
+            if old is None or old.topic_id != new.topic_id:
+                continue
+            if old.is_leader and old.leader_epoch < new.leader_epoch:
                 self.counts["replaced while leading"] += 1
                 self._replaced_at.setdefault((old, old.leader_epoch), old.log.log_end_offset)
 
     def check(self, machine: Machine, newest_image: Any) -> None:
         """Check a node after it has run."""
+        if not machine.is_ready:
+            return
         replicas = parts_of(machine.node).replicas
         self._count(replicas)
         for each in replicas.partitions.values():
             if not each.is_leader:
                 continue
+            if (each, each.leader_epoch) not in self._seen:
+                self._note_leader(each)
             end_offset = self._replaced_at.get((each, each.leader_epoch))
             if end_offset is not None and each.high_watermark > end_offset:
-                self._report(f"replaced: {machine.name} commits new records of {each}")
+                self.violations.add(f"replaced: {machine.name} commits new records of {each}")
             if each.topic_id not in newest_image.topic_names:
                 self._check_deleted(machine, replicas, each)
 
@@ -56,7 +64,7 @@ class Leases:
         limit_s = 2 * machine.config.broker_session_timeout_ms / 1000
         # After a pause, the node notices the end of its lease only at its next request or timer.
         if self._deleted_s[partition.topic_id] + limit_s < now_s < replicas._lead_end_s:
-            self._report(f"deleted: {machine.name} still leads {partition}")
+            self.violations.add(f"deleted: {machine.name} still leads {partition}")
 
     def _count(self, replicas: Any) -> None:
         if replicas.lease_extended.is_set():

@@ -7,18 +7,21 @@ from itertools import permutations, product
 import pytest
 
 from minikafka import AdminClient, NewTopic, TopicPartition
+from minikafka.broker.repair.copies import LEADER, LOADED, from_fetch_response
+from minikafka.broker.replica import lease
 from minikafka.protocol.api.delete_records import (
     DeleteRecordsRequest,
     DeleteRecordsRequestPartition,
     DeleteRecordsRequestTopic,
     DeleteRecordsResponse,
 )
+from minikafka.protocol.api.fetch import ANY_REPLICA_ID, FetchResponse, ReplicaState
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from minikafka.protocol.api.produce import ProduceResponse
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import PLAINTEXT
 
-from ..broker.in_process import batch_of, produce_request
+from ..broker.in_process import batch_of, fetch_request, produce_request
 from ..support.parts import parts_of
 from .cluster import CLIENT_PORT, CONTROL_PORT
 from .machine import EPOCH_MS, Machine
@@ -99,6 +102,23 @@ def test_records_are_deleted_only_when_the_controller_is_back():
     world.play(story)
 
 
+def test_a_leader_vouches_for_a_repair_only_with_the_lease_of_the_controller():
+    async def standing(leader: Machine):
+        topic_id = replicas_of(leader).find("orders", 0).topic_id
+        request = fetch_request("orders", 0, topic_id=topic_id, max_wait_ms=0, min_bytes=0)
+        request.replica_state = ReplicaState(replica_id=ANY_REPLICA_ID)
+        response = await ask(leader, request, FetchResponse)
+        return from_fetch_response(response.responses[0].partitions[0], 0).standing
+
+    async def story(world):
+        await create(world, *world.machines)
+        assert await standing(world.machine(1)) == LEADER
+        await lose_the_controller(world)
+        assert await standing(world.machine(1)) == LOADED
+
+    Scenario(3).play(story)
+
+
 @pytest.mark.parametrize("paused", [1, 3], ids=["leader", "follower"])
 def test_a_broker_needs_the_controller_after_a_silent_session(paused):
     async def story(world):
@@ -149,7 +169,7 @@ def test_a_leader_stops_when_its_followers_know_that_it_is_fenced():
         cut(world, [leader], others[2:])
         await world.until(lambda: replicas_of(others[0]).find("orders", 0).is_leader)
         await asyncio.sleep(0.3)
-        assert world.watch.leases.counts["extended"] == 1
+        assert world.leases.counts["extended"] == 1
         assert await produce(leader, acks=1) is REFUSED
 
     Scenario(5).play(story)
@@ -174,3 +194,20 @@ def test_a_leader_stops_when_its_followers_know_that_a_partition_moved():
         assert replicas_of(leader).is_suspended
 
     Scenario(5).play(story)
+
+
+def test_the_simulator_notices_a_leader_that_never_stops(monkeypatch):
+    async def story(world):
+        leader, *others = [*world.others(world.controller), world.controller]
+        await create(world, leader, *others)
+        cut(world, [leader], others)
+        await world.until(lambda: replicas_of(others[0]).find("orders", 0).is_leader)
+        replicas_of(leader).find("orders", 0).in_sync.followers.clear()
+        assert await produce(leader, acks=-1) is ErrorCode.NONE
+        async with AdminClient(bootstrap_servers=f"{others[-1].host}:{CLIENT_PORT}") as admin:
+            await admin.delete_topics(["orders"])
+        await asyncio.sleep(2 * SESSION_S + 1)
+
+    monkeypatch.setattr(lease, "extended_until_ms", lambda *_: 10**9)
+    with pytest.raises(AssertionError, match=r"deleted: .*\s+replaced: "):
+        Scenario(3).play(story)

@@ -16,7 +16,6 @@ below its high watermark. They are then read, and compared with the logs of all 
     one leader   each epoch of a partition and of the quorum has only one leader            I9
     metadata     the same invariants are true for the metadata log                          I10
     one owner    each partition has one owner in the group; see `owners`                    I11
-    replaced     a leader that was replaced commits nothing new, and stops; see `leases`
 
 A log with damaged files is not read until its node has repaired it; its copies on other nodes are.
 
@@ -34,7 +33,6 @@ from minikafka.protocol.batch import read_header
 from minikafka.protocol.records import iterate_batches
 
 from ..support.parts import parts_of
-from .leases import Leases
 from .machine import Machine
 from .owners import Owners
 
@@ -113,7 +111,6 @@ class Watch:
     def __init__(self, machines: list[Machine]) -> None:
         self.violations: list[str] = []
         self.owners = Owners(GROUP, machines)
-        self.leases = Leases(machines, self._report)
         self.damage: Damage | None = None
         self.looks = 0
         self.leader_changes = 0
@@ -150,7 +147,7 @@ class Watch:
 
     def can_lose_data_of(self, machine: Machine) -> bool:
         """Whether each partition has two other running replicas that are in sync."""
-        image = self._newest_image()
+        image = self.newest_image()
         running = {
             each.config.node_id for each in self._machines if each is not machine and each.is_ready
         }
@@ -175,7 +172,7 @@ class Watch:
         if not machine.is_ready:
             return False
         me = parts_of(machine.node).controller.quorum.me
-        votes = self._newest_image().voters.get(me.node_id) == me.directory_id
+        votes = self.newest_image().voters.get(me.node_id) == me.directory_id
         held = [each for each in self._partitions() if me.node_id in each.replicas]
         return (votes or not machine.config.voters) and all(me.node_id in each.isr for each in held)
 
@@ -185,7 +182,7 @@ class Watch:
         return next((each for each in self._machines if each.config.node_id == leader), None)
 
     def _partitions(self) -> list[Any]:
-        topics = self._newest_image().topics.values()
+        topics = self.newest_image().topics.values()
         return [each for topic in topics for each in topic.partitions.values()]
 
     def check(self, machine: Machine) -> None:
@@ -194,8 +191,6 @@ class Watch:
             return
         self.looks += 1
         self._update_image(machine.node)
-        if machine.is_ready and hasattr(parts_of(machine.node), "replicas"):
-            self.leases.check(machine, self._newest_image())
         damage = self.damage
         if (
             damage
@@ -278,8 +273,6 @@ class Watch:
         key = name, replica.epoch
         if key not in self._leaders:
             self._leaders[key] = node_id
-            if replica.partition is not None:
-                self.leases.note_leader(replica.partition)
             self.leader_changes += 1
             self.moves += self._last_leader.get(name, node_id) != node_id
             self._last_leader[name] = node_id
@@ -321,7 +314,7 @@ class Watch:
     def _check_new_broker(self, machine: Machine) -> None:
         """Check the ISRs after a broker that may have lost records has registered again."""
         session = getattr(getattr(parts_of(machine.node), "member", None), "_session", None)
-        image, node_id = self._newest_image(), machine.config.node_id
+        image, node_id = self.newest_image(), machine.config.node_id
         if session is None or image is None or node_id not in image.brokers:
             return
         if image.brokers[node_id].incarnation != session._registration.incarnation:
@@ -341,11 +334,11 @@ class Watch:
 
     def _image(self, name: Name) -> Any:
         """Return the newest known state of a partition."""
-        image = self._newest_image()
+        image = self.newest_image()
         topic = image.topics.get(name[0]) if image is not None else None
         return topic.partitions.get(name[1]) if topic is not None else None
 
-    def _newest_image(self) -> Any:
+    def newest_image(self) -> Any:
         """Return the newest metadata image that any node has had."""
         return self._newest[1]
 

@@ -49,6 +49,7 @@ from .cluster_history import ClusterHistory, Replica
 from .compacted import COMPACTED_CONFIGS, KeyClient, keys_of
 from .counting import COUNTERS, COUNTS, COUNTS_PARTITIONS, CountingClient, CountsReader
 from .fencing import noting_owners
+from .leases import Leases
 from .machine import Machine
 from .nemesis import Nemesis
 from .operator import OperatorClient
@@ -120,6 +121,7 @@ class World(SimulatedCluster):
         for node_id in range(1, setup.nodes + 1):
             self._add_node(node_id)
         self.watch = Watch(self.machines)
+        self.leases = Leases(self.machines)
         self.clients = self._make_clients()
         dice = self._random_for("nemesis")
         self.nemesis = Nemesis(self.loop, setup, self.machines, self.clients, dice, self.watch)
@@ -150,7 +152,12 @@ class World(SimulatedCluster):
         history, loop = self.history, self.loop
         return Result(
             self.setup,
-            [*self.watch.violations, *self.watch.owners.violations, *self.violations],
+            [
+                *self.watch.violations,
+                *self.watch.owners.violations,
+                *sorted(self.leases.violations),
+                *self.violations,
+            ],
             self._doubts(),
             loop.trace.hash,
             list(loop.trace.recent),
@@ -159,7 +166,7 @@ class World(SimulatedCluster):
             self.nemesis.fired,
             history.operated,
             self.watch.owners.counts + history.shares.counts(),
-            self.watch.leases.counts,
+            self.leases.counts,
             self.watch.leader_changes,
             loop.turns,
             loop.now_s,
@@ -179,7 +186,7 @@ class World(SimulatedCluster):
         ]
         if sum(each.outcome == "ok" for each in early) < max(len(early) / 2, 1):
             doubts.append("fewer than half of the first operations were acknowledged")
-        if self.setup.nodes > 1 and not (self.watch.moves or self.watch.leases.counts["extended"]):
+        if self.setup.nodes > 1 and not (self.watch.moves or self.leases.counts["extended"]):
             doubts.append("no leader changed")
         if self.setup.shares.members and not self.history.shares.counts()["accept"]:
             doubts.append("no acceptance was confirmed")
@@ -276,6 +283,7 @@ class World(SimulatedCluster):
             machine = self._by_host.get(process.host)
             if machine is not None and machine.process is process:
                 self.watch.check(machine)
+                self.leases.check(machine, self.watch.newest_image())
 
     def _node_ended(self, machine: Machine, reason: str) -> None:
         self.violations.append(f"{machine.name} has ended: {reason}")
