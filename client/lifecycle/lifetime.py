@@ -76,10 +76,10 @@ class Lifetime:
         """Return the error for a call before the start, or after the end."""
         return ClientNotRunning(f"this {self._name} {self._reason}")
 
-    async def end(self) -> None:
+    async def end(self, used_s: float = 0.0) -> None:
         """Close the client for the program; log an error, since there is no caller to get it."""
         try:
-            async with asyncio.timeout(END_S):
+            async with asyncio.timeout(END_S - used_s):
                 await self._end()
         except Exception as error:  # noqa: BLE001 - a rebalance listener may raise anything
             log.warning("the program left a %s open, and closing it failed: %r", self._name, error)
@@ -121,10 +121,10 @@ class _OpenClients:
 _open: Final[dict[asyncio.AbstractEventLoop, _OpenClients]] = {}
 
 
-async def end_open_clients() -> None:
-    """Close all clients of the running loop, within END_S."""
+async def end_open_clients(used_s: float = 0.0) -> None:
+    """Close all clients of the running loop, within END_S less the time that is used up."""
     if (clients := _open.get(asyncio.get_running_loop())) is not None:
-        await asyncio.gather(*(each.end() for each in clients.lifetimes))
+        await asyncio.gather(*(each.end(used_s) for each in clients.lifetimes))
 
 
 def _abandon(loops: list[asyncio.AbstractEventLoop]) -> None:
