@@ -339,7 +339,7 @@ class Worker:
 
     @property
     def pause_causes(self) -> dict[str, str]:
-        """What pauses the worker: "program", "operator", "cluster", or "task" with its error."""
+        """What pauses it: "program", "operator", "cluster", "lifespan", or "task" with an error."""
         return self._dispatcher.pauses.causes
 
     def run_forever(self) -> None:

@@ -27,7 +27,11 @@ from ..client.work.handler import (
     current_attempt,
     decision_of,
 )
+from ..client.work.lifespan_state import WATCH
+from ..client.work.real_time import monotonic_s
 from ..client.work.service import default_client_id
+from ..client.work.stacks import Latest
+from ..tasks.blocked_loop import runs_alone
 from ..tasks.calling import UnknownTask, call_task
 from ..tasks.cluster import Overrides
 from ..tasks.formats import instructions
@@ -119,7 +123,7 @@ class DjangoQueue(Queue):
         if (hook := self.on_dead_hooks.get(job.task)) is not None:
             with like_a_request():
                 if is_unfinished(result := hook(*hook_arguments(job))):
-                    async_to_sync(finish)(result, self.limits.timeout_s)
+                    _finish_async(result, self.limits.timeout_s)
             return
         if (task := _declared(job.task)) is None:
             raise UnknownTask(
@@ -168,17 +172,19 @@ class DjangoQueue(Queue):
         return tries.are_over(decision)
 
     def _attempt(self, task: "base.Task[..., Any]", job: Job) -> None:
-        result = self._result(task, job, current_attempt())
+        result, began_s = self._result(task, job, current_attempt()), monotonic_s()
         signals.task_started.send_robust(type(self._backend), task_result=result)
         context = [base.TaskContext(task_result=result)] if task.takes_context else []
         try:
             value = call_task(job.task, task.func, [*context, *job.args], job.kwargs)
-            if is_unfinished(value):  # This way, its queries use the connections of this thread.
-                value = async_to_sync(finish)(value, self.limits_of(job.task).timeout_s)
+            if is_unfinished(value):
+                value = _finish_async(value, self.limits_of(job.task).timeout_s)
         except BaseException as error:
-            is_final = self._is_final(error, job)
+            watch = WATCH.get()
+            outcome = error if watch is None else watch.state.outcome_of(error, began_s)
+            is_final = self._is_final(outcome, job)
             with reporting_failure(is_final=is_final):
-                if not is_final and isinstance(decision_of(error), Retry | Pause | Postpone):
+                if not is_final and isinstance(decision_of(outcome), Retry | Pause | Postpone):
                     self._finish(result, status=Status.READY, finished_at=None)
                 else:
                     self._finish(result, status=Status.FAILED, errors=[_task_error(error)])
@@ -215,6 +221,14 @@ def own_limits(task: object) -> dict[str, Any]:
     """Return the limits that a task's decorator has set."""
     values = {name: getattr(task, name, None) for name in Limits._fields}
     return {name: value for name, value in values.items() if value is not None}
+
+
+def _finish_async(result: object, timeout_s: float | None) -> object:
+    """Await the result of a task, so that its queries use the connections of this thread."""
+    if timeout_s is not None and runs_alone():
+        # The parent keeps the time. A cancellation here would unwind the stack that it asks for.
+        Latest.coroutine, timeout_s = result, None
+    return async_to_sync(finish)(result, timeout_s)
 
 
 def _task_error(error: BaseException) -> "base.TaskError":

@@ -9,13 +9,16 @@ partitions. So this module uses it only for the metrics of the process.
 """
 
 import asyncio
+import os
 import time
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, cast
 
-from prometheus_client import REGISTRY, generate_latest
+from prometheus_client import REGISTRY, CollectorRegistry, Metric, generate_latest
+from prometheus_client.multiprocess import MultiProcessCollector
+from prometheus_client.registry import Collector
 
 MAX_BLOCK_S: Final = 0.001
 """How long the creation of a page may keep other tasks waiting."""
@@ -54,16 +57,34 @@ class Page:
             await asyncio.sleep(0)
             self._resumed_s = time.perf_counter()
 
-    async def encode(self) -> list[bytes]:
-        """Return the parts of the page: all metrics, and the library's metrics of this process."""
+    async def encode(self, *, with_children: bool = False) -> list[bytes]:
+        """Return the parts of the page: all metrics, and the library's metrics of this process.
+
+        `with_children` includes those of the other processes in PROMETHEUS_MULTIPROC_DIR.
+        """
         parts: list[bytes] = []
         for family, lines in self._lines.items():
             name = family.name
             header = f"# HELP {name} {family.meaning}\n# TYPE {name} {family.kind}\n"
             parts.append((header + "".join(lines)).encode())
             await self.pause()
-        parts.append(generate_latest(REGISTRY))
+        registry = REGISTRY
+        if with_children and os.path.isdir(os.environ.get("PROMETHEUS_MULTIPROC_DIR", "")):
+            registry = CollectorRegistry()
+            registry.register(await asyncio.to_thread(_AllProcesses))
+        parts.append(generate_latest(registry))
         return parts
+
+
+class _AllProcesses(Collector):
+    """The metrics in the library's files, and those of this process that it does not store."""
+
+    def __init__(self) -> None:
+        stored = cast("Collector", MultiProcessCollector(None))
+        self._stored = list(stored.collect())
+
+    def collect(self) -> list[Metric]:
+        return list({each.name: each for each in (*REGISTRY.collect(), *self._stored)}.values())
 
 
 def format_labels(**labels: str) -> str:

@@ -50,7 +50,7 @@ def _note(task: str, began_s: float, step_s: float) -> None:
         start_s, blocked_s = began_s, 0.0
     blocked_s += step_s
     _windows[task] = start_s, blocked_s
-    if blocked_s >= MAX_BLOCKED_S and not _runs_alone():
+    if blocked_s >= MAX_BLOCKED_S and not runs_alone():
         log.warning(
             "the async task %r has blocked the event loop for %.1f s, in which no other async task "
             "could run: declare it with `def`, or move its blocking calls to `asyncio.to_thread`",
@@ -58,7 +58,7 @@ def _note(task: str, began_s: float, step_s: float) -> None:
         )
 
 
-def _runs_alone() -> bool:
+def runs_alone() -> bool:
     """Return whether this is a handler's child process, where blocking delays no other task.
 
     The imports are local, because they would slow down programs that only enqueue.

@@ -10,6 +10,7 @@ from inspect import iscoroutine
 from typing import Any
 
 from ..client.work.handler import NotCalled
+from ..client.work.stacks import Latest
 from .blocked_loop import watched
 from .functions import has_refused_arguments
 
@@ -46,6 +47,7 @@ async def _awaited(name: str, function: object, result: Coroutine[Any, Any, obje
 
     Behind an async decorator, that shows only when the result is awaited.
     """
+    Latest.coroutine = result  # `watched` hides it from the coroutines that await it.
     try:
         return await watched(result, name)
     except TypeError as error:

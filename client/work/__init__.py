@@ -22,6 +22,9 @@ service           the defaults of a worker that runs as a service
 deleting          deletes finished records, and no others at the same offsets
 runners           run it in the event loop, in threads or in processes
 handler_process   one such process
+child_monitor     what that process reports between calls, or while one hangs
+stacks            where a running handler is
+lifespan_state    whether the resources of a queue's tasks are open
 starts            lets a runner wait, immediately before a call, until the record may start
 quiet             when a loop may wait longer, because it has nothing to do
 stalls            the warning about a partition that only waits for retries

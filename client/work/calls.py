@@ -20,11 +20,17 @@ from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
 from contextvars import Context, copy_context
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakSet
 
+from ...hosting.system.processes import CAN_FORK
+from ..lifecycle.threads import in_thread
 from ..record import ConsumerRecord
 from .handler import ATTEMPT, Handler, HandlerTimeout
+from .stacks import Latest
+
+if TYPE_CHECKING:
+    from multiprocessing.connection import Connection
 
 _NOT_RUN: Final[tuple[type, ...]] = (
     GeneratorType,
@@ -132,6 +138,7 @@ class ThreadCall:
     """Calls a handler in a thread; if the handler is async, the worker's event loop runs it."""
 
     start_error = None
+    lifespan = None
 
     def __init__(
         self,
@@ -223,7 +230,11 @@ class HandlerWithLifespan(NamedTuple):
 
 
 class HandlerCall:
-    """Calls a handler in a process without an event loop."""
+    """Calls a handler in a child process.
+
+    Handlers, the lifespan and the event loop all use the main thread, so that they can share
+    objects that belong to a thread. The loop therefore waits while a synchronous handler runs.
+    """
 
     def __init__(self, handler: Handler) -> None:
         """Enter the handler's lifespan (the context manager for its resources), if it has one.
@@ -232,9 +243,15 @@ class HandlerCall:
         """
         self._handler = handler
         self._context = worker_context()
+        self._process_id = os.getpid()
         self._runner = asyncio.Runner()
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._watched: int | None = None
+        """The descriptor of the pipe. It stays in the loop's selector, which saves system calls."""
+        self._is_idle = False
         self._lifespan = handler.lifespan() if isinstance(handler, HandlerWithLifespan) else None
         if self._lifespan is not None:
+            self._loop = self._runner.get_loop()
             self._runner.run(self._lifespan.__aenter__())
 
     def __call__(self, record: ConsumerRecord, attempt: int = 1) -> object:
@@ -243,10 +260,36 @@ class HandlerCall:
         result = context.run(self._handler, record)
         if result is None or not is_unfinished(result):
             return result
+        Latest.coroutine, self._loop = result, self._runner.get_loop()
         return self._runner.run(finish(result), context=context)
+
+    def run_loop_until_readable(self, pipe: "Connection") -> None:
+        """Let background work continue between two calls; return at once without an event loop."""
+        loop = self._loop
+        if loop is None or loop.is_closed():
+            return
+        if not CAN_FORK:  # On Windows, an event loop cannot watch such a pipe.
+            with contextlib.suppress(OSError):  # The next read reports that it is closed.
+                loop.run_until_complete(in_thread(lambda: pipe.poll(None)))
+            return
+        if self._watched is None:
+            self._watched = pipe.fileno()
+            loop.add_reader(self._watched, self._end_idling, loop)
+            os.set_blocking(self._watched, True)  # uvloop changes that.
+        self._is_idle = True
+        while self._is_idle:
+            loop.run_forever()
+
+    def _end_idling(self, loop: asyncio.AbstractEventLoop) -> None:
+        if self._is_idle:
+            self._is_idle = False
+            loop.stop()
 
     def close(self) -> None:
         """Exit the context manager for the handler's resources, and close any event loop."""
+        # A fork that a handler has made shares the selector, and must leave it as it is.
+        if self._loop and self._watched is not None and os.getpid() == self._process_id:
+            self._loop.remove_reader(self._watched)
         with contextlib.closing(self._runner):
             if self._lifespan is not None:
                 self._runner.run(self._lifespan.__aexit__(None, None, None))

@@ -12,7 +12,8 @@ ends too.
 
 If the first child cannot start, the program is probably wrong, and the worker stops. If a later one
 cannot, the cause is probably an outage, for example of a database that the child connects to. The
-thread then tries again with a backoff, and takes no record until it has a child.
+thread then tries again with a backoff, and takes no record until it has a child. It also takes
+none while its child enters a lifespan again (lifespan_state).
 
 Each child leads a process group, which has the processes that the handler starts. When a child is
 killed or crashes, the whole group is killed, so that no part of an attempt runs beside the next.
@@ -29,6 +30,7 @@ import multiprocessing
 import os
 import pickle
 import signal
+import sys
 import threading
 from multiprocessing.connection import Connection, Pipe, wait
 from multiprocessing.context import SpawnProcess
@@ -41,7 +43,8 @@ from ...hosting.system.signals import STOP_SIGNALS
 from ..lifecycle.signals import OwnHandler
 from ..record import ConsumerRecord
 from .calls import HANDLER_THREADS, Ask, HandlerCall
-from .failure_report import FailureReport, drop_frames, report_of
+from .child_monitor import ChildMonitor, report_to_parent
+from .failure_report import FailureReport, describe, drop_frames, report_of
 from .handler import (
     CannotStartHandler,
     Decision,
@@ -52,13 +55,14 @@ from .handler import (
     NotStarted,
     decision_of,
 )
+from .lifespan_state import WATCH, LifespanState, LifespanWatch, next_wait_s
+from .real_time import monotonic_s
 
 log = logging.getLogger("minikafka.client.worker")
 
 START_TIMEOUT_S: Final = 60.0
 START_ATTEMPTS: Final = 3
-START_BACKOFF_S: Final = 0.5
-START_BACKOFF_MAX_S: Final = 15.0
+CHECK_LIFESPAN_S: Final = 0.05
 END_TIMEOUT_S: Final = 5.0
 CRASH_TIMEOUT_S: Final = 1.0
 """How long to wait for a child to exit after it has closed the pipe.
@@ -72,10 +76,10 @@ _CONTEXT: Final = multiprocessing.get_context("spawn")
 _LOCK: Final = threading.Lock()
 """Held while a child is started or reaped, which is not safe in several threads at once."""
 
-Failure = tuple[FailureReport, Decision | None]
-"""An exception of the handler as text, and the Retry, Reject or the like that it stands for."""
-CallResult = tuple[object, Failure | None]
-"""The handler's result, if the worker needs it, and its failure."""
+Failure = tuple[FailureReport, Decision | None, LifespanState]
+"""An exception as text, the Retry or the like that it stands for, and the lifespan at that time."""
+CallResult = tuple[object, Failure | None] | None
+"""The handler's result, if the worker needs it, and its failure; None if the lifespan is closed."""
 
 
 def require_picklable(handler: Handler) -> None:
@@ -126,6 +130,8 @@ class HandlerProcess:
         self._child: tuple[SpawnProcess, Connection] | None = None
         self._kill: Finalize
         """Kills the child's group, once. At exit, multiprocessing calls it before it waits."""
+        self._monitor: ChildMonitor | None = None
+        self._failed_start: LifespanState | None = None
         self._is_ready = False
         self._is_busy = False
         self._has_ever_started = False
@@ -137,6 +143,11 @@ class HandlerProcess:
             self._send(None)
         except CannotStartHandler as error:  # The first call tries again.
             self.start_error = error
+
+    @property
+    def lifespan(self) -> LifespanState:
+        """The state of the child's lifespan; it counts as closed while no new child can start."""
+        return self._failed_start or (self._monitor.lifespan if self._monitor else LifespanState())
 
     def __call__(
         self,
@@ -150,35 +161,53 @@ class HandlerProcess:
         The result is None unless `needs_results` is set. After NotStarted, call `prepare_next`.
         """
         timeout_s = timeout_s or self._timeout_s
+        began_s = monotonic_s()
         connection = self._send(pickle.dumps((record, attempt)), ask)
         self._is_busy = True
-        self._call_count += 1
         try:
             if self._abandoned.is_set():  # while the record was being sent
                 self._kill()
             if not connection.poll(timeout_s):
-                self._end(grace_s=0)
-                raise HandlerTimeout(f"timed out after {timeout_s} s")
-            result, failure = cast("CallResult", connection.recv())
+                raise self.lifespan.outcome_of(self._time_out(timeout_s), began_s)
+            response = cast("CallResult", connection.recv())
         except (EOFError, OSError):
             status = self._end(grace_s=CRASH_TIMEOUT_S)
             raise HandlerDied(f"the handler's process exited with {status}") from None
         finally:
             self._is_busy = False
+        if response is None:
+            raise NotStarted
+        self._call_count += 1
+        result, failure = response
         if failure is not None:
-            report, decision = failure
+            report, decision, lifespan = failure
             error = HandlerFailed(report.error)
             error.add_note(report.traceback)
             error.traceback, error.decision = report.traceback, decision
-            raise error
+            raise lifespan.outcome_of(error, began_s)
         return result
+
+    def _time_out(self, timeout_s: float | None) -> HandlerTimeout:
+        """Kill the child, and return an error that tells where its handler was."""
+        error = HandlerTimeout(f"timed out after {timeout_s} s")
+        if (
+            self._child
+            and self._monitor
+            and (stack := self._monitor.last_stack(self._child[0].pid))
+        ):
+            error.add_note(stack)
+        self._end(grace_s=0)
+        return error
 
     def prepare_next(self) -> None:
         """Replace a child that has made `max_calls` calls, or that could not start.
 
-        This blocks until the new child is ready, or until `abandon` is called.
+        This blocks until a child is ready and its lifespan is open, or until `abandon` is called.
         """
         if self._call_count != self._max_calls and not self._backoff_s:
+            while self._child and self.lifespan.problem:
+                if self._abandoned.wait(CHECK_LIFESPAN_S):
+                    break
             return
         self._end()
         with contextlib.suppress(CannotStartHandler):  # The next call raises it again.
@@ -225,7 +254,12 @@ class HandlerProcess:
         )
 
     def _back_off(self, status: str) -> None:
-        self._backoff_s = min(2 * self._backoff_s or START_BACKOFF_S, START_BACKOFF_MAX_S)
+        self._backoff_s = next_wait_s(self._backoff_s)
+        cause = self._monitor.last_problem() if self._monitor else ""
+        self._failed_start = LifespanState(
+            f"a new handler process did not start: {cause or status}",
+            self._failed_start.failing_since_s if self._failed_start else monotonic_s(),
+        )
         log.warning(
             "a new handler process did not start (%s), trying again in %.1f s; see its output on "
             "stderr",
@@ -239,18 +273,20 @@ class HandlerProcess:
         if self._backoff_s:
             log.info("a new handler process has started")
         self._is_ready = self._has_ever_started = True
-        self._backoff_s = 0.0
+        self._backoff_s, self._failed_start = 0.0, None
 
     def _start(self) -> tuple[SpawnProcess, Connection]:
         self._is_ready, self._call_count = False, 0
         ours, theirs = Pipe()
+        our_reports, their_reports = Pipe()
         process = _CONTEXT.Process(
             target=_serve,
-            args=(theirs, self._handler, self._needs_results),
+            args=(theirs, their_reports, self._handler, self._needs_results),
             name=PROCESS_NAME,
             daemon=False,  # A daemon may not start processes with multiprocessing.
         )
         try:
+            self._monitor = ChildMonitor(cast("Any", our_reports))
             with _LOCK:
                 process.start()
         except OSError:
@@ -259,6 +295,7 @@ class HandlerProcess:
             raise CannotStartHandler(f"cannot start the handler process: {error}") from error
         finally:
             theirs.close()
+            their_reports.close()
         self._kill = Finalize(None, _kill_group, (process,), exitpriority=0)
         child = process, cast("Any", ours)  # On Windows, it has another class.
         self._child = child
@@ -280,46 +317,68 @@ class HandlerProcess:
         with _LOCK:
             process.join(END_TIMEOUT_S)
             code = process.exitcode
+        _drop_live_gauges(process)
         return f"signal {-code}" if code is not None and code < 0 else f"exit status {code}"
+
+
+def _drop_live_gauges(process: BaseProcess) -> None:
+    """Tell prometheus_client that a child has exited, if the worker exports its metrics."""
+    library = sys.modules.get("prometheus_client.multiprocess")
+    if library is not None and os.environ.get("PROMETHEUS_MULTIPROC_DIR"):
+        with contextlib.suppress(OSError):
+            library.mark_process_dead(process.pid)
 
 
 def _ignore(signal_number: int) -> None:
     """Do nothing, as a signal handler."""
 
 
-def _serve(connection: Connection, handler: Handler, needs_results: bool) -> None:
+def _serve(
+    connection: Connection, reports: Connection, handler: Handler, needs_results: bool
+) -> None:
     """In the child: call the handler for each record from the pipe, until the pipe closes."""
     # The parent handles Ctrl-C, and the SIGTERM that systemd sends to all processes of a service:
     # it finishes the records in work. Programs that the handler starts would inherit SIG_IGN, and
     # then the handler could not terminate them.
     for number in STOP_SIGNALS:
         signal.signal(number, OwnHandler(_ignore))
-    _lead_group(connection)
+    _lead_group(connection, reports)
     HANDLER_THREADS.add(threading.current_thread())
-    with connection, contextlib.closing(HandlerCall(handler)) as call:
+    WATCH.set(watch := report_to_parent(reports))
+    try:
+        call = HandlerCall(handler)
+    except BaseException as error:
+        watch.update(LifespanState(describe(error), monotonic_s()))
+        raise
+    with connection, contextlib.closing(call):
         connection.send(None)
         while True:
+            call.run_loop_until_readable(connection)
             try:
                 arguments = connection.recv_bytes()
             except EOFError:
                 break
-            connection.send_bytes(_outcome(call, arguments, needs_results))
+            connection.send_bytes(_outcome(call, watch, arguments, needs_results))
 
 
-def _outcome(call: HandlerCall, arguments: bytes, needs_results: bool) -> bytes:
+def _outcome(
+    call: HandlerCall, watch: LifespanWatch, arguments: bytes, needs_results: bool
+) -> bytes:
     """In the child: call the handler with pickled arguments, and return the pickled CallResult."""
+    if watch.state.problem:
+        return pickle.dumps(None)
     try:
         result = call(*pickle.loads(arguments))  # noqa: S301 - from the parent
         return pickle.dumps((result if needs_results else None, None))
     except SystemExit:
         raise
     except BaseException as error:  # noqa: BLE001 - any exception is a failure of the record
-        failure = report_of(error), decision_of(error)
+        failure = report_of(error), decision_of(error), watch.state
         drop_frames(error)
         return pickle.dumps((None, failure))
 
 
-def _lead_group(connection: Connection) -> None:
+def _lead_group(*connections: Connection) -> None:
     """In the child: start a process group that ends with the parent."""
 
     def end_with_parent() -> None:
@@ -331,5 +390,6 @@ def _lead_group(connection: Connection) -> None:
     threading.Thread(target=end_with_parent, daemon=True).start()
     # If the handler's processes kept the pipe open, the parent would not notice a crash.
     if CAN_FORK:  # Otherwise none inherits it.
-        os.set_inheritable(connection.fileno(), False)
-        register_at_fork(after_in_child=connection.close)
+        for connection in connections:
+            os.set_inheritable(connection.fileno(), False)
+            register_at_fork(after_in_child=connection.close)

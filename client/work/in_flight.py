@@ -36,6 +36,7 @@ class Work:
         "record",
         "result",
         "task",
+        "thread_id",
         "timeout_s",
     )
 
@@ -58,6 +59,8 @@ class Work:
         """What the handler has returned."""
         self.timeout_s: float | None = None
         """The time limit of a call, instead of that of the worker."""
+        self.thread_id: int | None = None
+        """The thread of the latest attempt, unless the event loop has made the call."""
         self.job_id = ""
         """The id of this record's job; empty for a plain record."""
         self.task = ""

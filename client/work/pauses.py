@@ -66,7 +66,8 @@ class Pauses(Generic[W]):
         self._records = records
         self._backoff = backoff
         self.is_requested = False
-        """Whether the program has paused the worker, or its queue is paused or may be."""
+        """Whether the worker is paused for another cause than a handler's Pause."""
+        self.lacks_lifespan = False
         self.reason = ""
         """The text of the Pause with which a handler has paused the worker; empty if none has."""
         self._hold: HoldCause | None = None
@@ -99,13 +100,19 @@ class Pauses(Generic[W]):
         self._hold = cause
         self._update()
 
+    def note_lifespan(self, *, is_closed: bool) -> None:
+        """Pause the worker while the resources of its tasks (their lifespan) are closed."""
+        self.lacks_lifespan = is_closed
+        self._update()
+
     @property
     def causes(self) -> dict[str, str]:
-        """Why the worker is paused now: any of "operator", "cluster", "program" and "task".
+        """Why the worker is paused now: "operator", "cluster", "program", "lifespan" or "task".
 
         The value for "task" is the error that a handler raised. The other values are empty.
         """
-        causes = filter(None, (self._hold, "program" if self._is_by_program else None))
+        program = "program" if self._is_by_program else None
+        causes = filter(None, (self._hold, program, "lifespan" if self.lacks_lifespan else None))
         return dict.fromkeys(causes, "") | ({"task": self.reason} if self._is_outage else {})
 
     @property
@@ -193,7 +200,7 @@ class Pauses(Generic[W]):
         self._probes.pop(work, None)
 
     def _update(self) -> None:
-        self.is_requested = self._is_by_program or self._hold is not None
+        self.is_requested = self._is_by_program or self._hold is not None or self.lacks_lifespan
         self.is_paused = self.is_requested or self._is_outage
 
     def _wait(self, now_s: float, *schedules: _Schedule) -> float:

@@ -1,13 +1,15 @@
 """The pages of `minikafka worker --metrics`.
 
 /metrics         the worker's statistics, for Prometheus
-/health/live     200 while the event loop works: otherwise restart the worker
+/health/live     200 while the event loop works and no lifespan keeps failing: otherwise restart
 """
 
 from collections.abc import Mapping
 from http import HTTPStatus
 from typing import Final
 
+from ...client.work.real_time import monotonic_s
+from ...client.work.runners import Processes
 from ...client.worker import Worker
 from ...hosting.durations import Durations
 from ...hosting.exposition import Family, Page, format_labels
@@ -17,6 +19,8 @@ from ..outbox.backlog import Backlog
 from ..worker.queue_worker import QueueWorker
 
 PERCENTILES: Final = (50, 99)
+MAX_FAILING_S: Final = 60.0
+"""How long a lifespan may keep failing before the worker asks for a restart."""
 
 
 def _family(name: str, kind: str, meaning: str) -> Family:
@@ -27,7 +31,7 @@ PAUSED: Final = _family("paused", "gauge", "1 while the worker is paused, otherw
 PAUSE_CAUSE: Final = Family(
     "minikafka_worker_pause_cause",
     "gauge",
-    "1 for each cause of the present pause: operator, task, program or cluster",
+    "1 for each cause of the present pause: operator, task, program, cluster or lifespan",
     ("group", "cause", "reason"),
 )
 IN_FLIGHT: Final = _family("in_flight", "gauge", "records that are read but not finished")
@@ -85,12 +89,26 @@ async def page(
     """
     match path:
         case "/metrics":
-            body = await _metrics(workers, backlogs).encode()
+            has_children = any(map(_has_children, workers.values()))
+            body = await _metrics(workers, backlogs).encode(with_children=has_children)
             return Response(HTTPStatus.OK, body, PROMETHEUS_TEXT)
         case "/health/live":
-            return Response(HTTPStatus.OK, [b"alive\n"])
+            return _liveness(workers)
         case _:
             return Response(HTTPStatus.NOT_FOUND, [b"the pages are /metrics and /health/live\n"])
+
+
+def _has_children(worker: Worker) -> bool:
+    return isinstance(worker._work_settings.concurrency, Processes)  # pyright: ignore[reportPrivateUsage]
+
+
+def _liveness(workers: Mapping[str, Worker]) -> Response:
+    for group, worker in workers.items():
+        for state in worker._dispatcher.lifespans():  # pyright: ignore[reportPrivateUsage]
+            if state.problem and monotonic_s() - state.failing_since_s >= MAX_FAILING_S:
+                text = f"{group}: {state.problem}\n"
+                return Response(HTTPStatus.SERVICE_UNAVAILABLE, [text.encode(errors="replace")])
+    return Response(HTTPStatus.OK, [b"alive\n"])
 
 
 def _metrics(workers: Mapping[str, Worker], backlogs: Mapping[str, Backlog]) -> Page:

@@ -4,11 +4,13 @@ import asyncio
 import contextvars
 import multiprocessing
 import os
+import re
 import signal
 import subprocess
 import time
 
 from minikafka import ConsumerRecord, Pause, ProducerRecord, Reject, Retry, current_attempt
+from minikafka.client.work.lifespan_state import WATCH, LifespanState
 
 
 class Mute(BaseException):
@@ -160,3 +162,15 @@ class NeedsDatabase:
     def __call__(self, record: ConsumerRecord) -> None:
         """Note the record."""
         note(record)
+
+
+async def block_the_loop(record: ConsumerRecord) -> None:
+    misbehave(record)
+
+
+def hold_the_gil(_: ConsumerRecord) -> None:
+    re.match("(a+)+b", "a" * 100)
+
+
+def lose_lifespan(_: ConsumerRecord) -> None:
+    WATCH.get().update(LifespanState("closed"))

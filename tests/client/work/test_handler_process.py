@@ -6,6 +6,7 @@ import functools
 import multiprocessing
 import os
 import pickle
+import re
 import select
 import signal
 import subprocess
@@ -25,6 +26,7 @@ from minikafka.client.work.handler import (
     HandlerDied,
     HandlerFailed,
     HandlerTimeout,
+    NotStarted,
     is_async,
 )
 from minikafka.client.work.handler_process import HandlerProcess, require_picklable
@@ -32,12 +34,17 @@ from minikafka.client.work.in_flight import Work
 from minikafka.client.work.runners import make_runner
 from minikafka.tests.client.worker_handlers import (
     NeverArrives,
+    block_the_loop,
     delegate,
+    hold_the_gil,
     interrupt_program,
     leave_a_child,
+    lose_lifespan,
     misbehave,
     note_later,
 )
+
+from ...support.waiting import block_until
 
 pytestmark = pytest.mark.slow
 
@@ -316,3 +323,28 @@ def test_an_abandoned_child_that_has_made_its_last_call_gets_no_successor(tmp_pa
         process.abandon()
         process.prepare_next()
         assert process._child is None
+
+
+def test_a_timeout_has_the_stack_of_an_async_handler_that_blocks():
+    with pytest.raises(HandlerTimeout) as failure:
+        HandlerProcess(block_the_loop, 0.5)(record(b"hang"))
+    functions = re.findall(r", in (\w+)", failure.value.__notes__[0])
+    assert functions[:2] == ["block_the_loop", "misbehave"]
+
+
+def test_the_stack_of_a_handler_that_holds_the_gil_is_on_stderr(capfd):
+    with pytest.raises(HandlerTimeout, match="see its stack on stderr"):
+        HandlerProcess(hold_the_gil, 0.5)(RECORD)
+    assert "in hold_the_gil" in capfd.readouterr().err
+
+
+def test_a_child_refuses_records_while_its_lifespan_is_closed():
+    with contextlib.closing(HandlerProcess(lose_lifespan, None)) as process:
+        process(RECORD)
+        with pytest.raises(NotStarted):
+            process(RECORD)
+        block_until(lambda: process.lifespan.problem)
+        process._child[0].kill()
+        process.prepare_next()  # It does not wait for the lifespan of a dead child.
+        process._child[0].join()
+        process(RECORD)

@@ -1,0 +1,71 @@
+"""Whether a queue's lifespan is open, and what it means for a job if it is not.
+
+A lifespan is the context manager for the resources of tasks. It can end too early, for example if
+a task in its TaskGroup fails. `tasks/lifespan.py` then enters it again, and reports each change:
+
+    lifespan ──> LifespanWatch ──> dispatcher                       with tasks or threads
+    lifespan ──> LifespanWatch ──> child_monitor ──> dispatcher     with processes
+"""
+
+import math
+from collections.abc import Callable
+from contextvars import ContextVar
+from typing import Final, NamedTuple
+
+from .handler import CannotStartHandler, Postpone, Retry, decision_of
+
+FIRST_WAIT_S: Final = 0.5
+MAX_WAIT_S: Final = 15.0
+
+
+def next_wait_s(last_s: float) -> float:
+    """Return the backoff for entering a lifespan or starting a child; `last_s` is 0 at first."""
+    return min(2 * last_s or FIRST_WAIT_S, MAX_WAIT_S)
+
+
+class LifespanEnded(Postpone):
+    """Replaces the error of a job whose lifespan ended while it ran, so that it uses no attempt."""
+
+
+class LifespanState(NamedTuple):
+    """The state of a lifespan. Times are by `monotonic_s`, which all processes of a host share."""
+
+    problem: str = ""
+    """Why the lifespan is closed; empty while it is open."""
+    failing_since_s: float = math.inf
+    """When the latest series of failures began."""
+    ended_s: float = -math.inf
+    """When the lifespan last ended too early."""
+
+    def outcome_of(self, error: BaseException, began_s: float) -> BaseException:
+        """Return LifespanEnded if that may explain the failure of a call, and otherwise `error`."""
+        if self.ended_s < began_s or isinstance(error, KeyboardInterrupt | CannotStartHandler):
+            return error
+        decision = decision_of(error)
+        if not isinstance(decision, Retry | None):  # The task knows what should follow.
+            return error
+        delay_s = None if decision is None else decision.after_s
+        ended = LifespanEnded("it ended while the job ran", after_s=delay_s or FIRST_WAIT_S)
+        ended.__cause__ = error
+        return ended
+
+
+class LifespanWatch:
+    """Has the latest state of a lifespan, which any thread may read."""
+
+    def __init__(self, on_change: Callable[[LifespanState], None] = lambda _: None) -> None:
+        """`on_change` is called in the thread of the lifespan's event loop."""
+        self.state = LifespanState()
+        self._on_change = on_change
+
+    def update(self, state: LifespanState) -> None:
+        """Store a new state, and pass it on."""
+        self.state = state
+        self._on_change(state)
+
+
+WATCH: Final = ContextVar[LifespanWatch | None]("lifespan_watch", default=None)
+"""Set while a worker enters a lifespan, and in its jobs.
+
+It is not an argument, because subclasses of `Queue` override the methods in between.
+"""
