@@ -33,7 +33,7 @@ MAX_NAMES = 5
 NO_CONTROLLER = (
     "no controller responds: start the voters that are down. A node with a new data directory "
     "cannot replace them; if half or more have lost their data, see `minikafka recover-quorum "
-    "--help`"
+    "--help`. If all of them run, they may be short of CPU time"
 )
 
 
