@@ -1,5 +1,7 @@
 """Prepares a notebook's kernel, so that a reader can interrupt a cell and run it again.
 
+It also reports an unsolved exercise without a traceback, and translates the labels of figures.
+
 Jupyter's stop button sends SIGINT. That raises KeyboardInterrupt in the cell, or CancelledError if
 the cell uses `await`.
 """
@@ -17,20 +19,35 @@ from typing import Final
 
 from .checks.loops import EndlessLoop
 from .directories import course_directory
-from .workshop import say
+from .language import translated_svg
+from .workshop import Unsolved, current_language, say
 
 INTERRUPTED: Final = "The cell was interrupted, so it has no result. You can run it again."
 
 
 def set_up_kernel() -> None:
-    """Remove the directories of dead kernels, and let an interrupted cell say so in one line."""
+    """Remove the directories of dead kernels, and let a stopped cell say why in one line."""
     if get_ipython := getattr(builtins, "get_ipython", None):  # A chapter also runs as a script.
         shell = get_ipython()
-        shell.set_custom_exc((KeyboardInterrupt, CancelledError, EndlessLoop), _report_stop)
+        shell.set_custom_exc(
+            (KeyboardInterrupt, CancelledError, EndlessLoop, Unsolved), _report_stop
+        )
+        formatter = shell.display_formatter.mimebundle_formatter
+        formatter.for_type_by_name("matplotlib.figure", "Figure", _translated_figure)
         shell.events.register("pre_run_cell", _take_over_sigint)  # The kernel resets the handler.
         _take_over_sigint()
         sys.unraisablehook = _repeat_ignored_interrupt
     course_directory()
+
+
+def _translated_figure(figure: object) -> dict[str, str]:
+    """Add SVG to a figure's PNG: Matplotlib has no Korean font, but the reader's browser has one.
+
+    Jupyter shows the PNG only in a stored notebook that it does not trust yet.
+    """
+    from .pictures import as_svg
+
+    return {"image/svg+xml": translated_svg(as_svg(figure), current_language())}
 
 
 def _report_stop(
@@ -41,6 +58,8 @@ def _report_stop(
     if isinstance(error, EndlessLoop):
         traceback.clear_frames(error.__traceback__)  # Frees what the loop has collected.
         say(error.summary())
+    elif isinstance(error, Unsolved):
+        say(str(error))
     else:
         say(INTERRUPTED)
 

@@ -3,6 +3,10 @@
 show_overview()                   producers, a broker with a topic, and consumers
 show_system("log")                the parts of a cluster, with one of them highlighted
 show_hierarchy()                  cluster, brokers, topics, partitions and segments
+show_problems()                   where the problems of chapter 16 appear
+show_keys([("alice", "paid", 1)], partitions=2)
+show_members({"ben joins": {"ann": [0, 1], "ben": [2]}})
+show_backlogs({"ann": (45, 30), "ben": (10, 0)})
 show_sequence(["client", "broker"], [(0, 1, "Fetch"), (1, 0, "records")])
 show_offsets([("apples", BLUE), ("figs", GREY)], {"high watermark": 1})
 show_epochs({"one failure": ([0, 0], [0, 1])})
@@ -11,8 +15,10 @@ show_timelines({"first run": [Bar(0, 0.0, 1.5, BLUE)]}, "worker", rows=1)
 show_window([Bar(0, 0.0, 1.5, RED), Bar(1, 0.0, 0.1, BLUE)], 100)
 """
 
+import re
 from collections.abc import Mapping, Sequence
-from itertools import accumulate
+from io import StringIO
+from itertools import accumulate, cycle
 from typing import Any, Final, NamedTuple
 
 from .classroom import BLUE, GREEN, GREY, ORANGE, RED
@@ -36,6 +42,7 @@ PARTS: Final = {
     "workers": "chapter 11",
     "transactions": "chapter 12",
     "sharing": "chapter 13",
+    "operations": "chapter 14",
 }
 """The parts that can be highlighted."""
 MARGIN_S: Final = 0.3
@@ -104,6 +111,94 @@ def show_hierarchy() -> Figure:
                 text = f"segment\n{100 * number}-{100 * number + 99}"
                 _draw_box(axes, place, text, is_on=False, fill=fill)
     return _finished(axes)
+
+
+def show_problems() -> Figure:
+    """Return a picture of a record's path, with the problems of chapter 16 below each part."""
+    problems = {
+        "producer": ("4. record too large", "6. connects, but cannot write"),
+        "brokers": (
+            "2. old records stay",
+            "3. emptying a topic",
+            "7. two of three are down",
+            "8. why so fast?",
+        ),
+        "consumer group": ("1. reads nothing", "5. one has all the lag"),
+    }
+    axes = _new_axes(8, 1.8, (0, 80), (0, 18))
+    for column, (part, lines) in enumerate(problems.items()):
+        left = 1 + 28 * column
+        _draw_box(axes, (left, 12.5, 22, 5), part, is_on=False, fill=PALE)
+        if column:
+            _draw_arrow(axes, (left - 6, 15), (left, 15), BLUE)
+        for row, line in enumerate(lines):
+            axes.text(left + 1, 9.5 - 2.8 * row, line, fontsize=9, color=RED)
+    return _finished(axes)
+
+
+def show_keys(records: Sequence[tuple[str, str, int]], partitions: int) -> Figure:
+    """Return a picture of a topic, from the key, value and partition of each record in order."""
+    keys = dict.fromkeys(key for key, _, _ in records)
+    colors = dict(zip(keys, cycle((BLUE, GREEN, ORANGE, RED))))
+    logs = [[each for each in records if each[2] == number] for number in range(partitions)]
+    width = max(map(len, logs))
+    axes = _new_axes(
+        1.2 * (width + 1), 0.6 * partitions + 0.3, (-1, width + 0.1), (partitions - 0.4, -0.9)
+    )
+    for offset in range(width):
+        axes.text(offset + 0.5, -0.6, f"offset {offset}", ha="center", color=GREY, fontsize=8)
+    for row, log in enumerate(logs):
+        axes.text(-0.1, row, f"partition {row}", ha="right", va="center", fontsize=9)
+        axes.barh(row, width, height=0.9, color=PALE)
+        for offset, (key, value, _) in enumerate(log):
+            axes.barh(row, 0.92, height=0.76, left=offset + 0.04, color=colors[key])
+            style = {"ha": "center", "va": "center", "color": "white", "fontsize": 9}
+            axes.text(offset + 0.5, row - 0.15, key, weight="bold", **style)
+            axes.text(offset + 0.5, row + 0.17, value, **style)
+    return _finished(axes)
+
+
+def show_members(steps: Mapping[str, Mapping[str, Sequence[int]]]) -> Figure:
+    """Return a picture of a group after each step, from the partitions of each member."""
+    rows = max(max(len(each), sum(map(len, each.values()))) for each in steps.values())
+    axes = _new_axes(2.1 * len(steps), 0.45 * rows + 0.4, (-0.5, 21 * len(steps)), (4 * rows, -4))
+    for column, (title, members) in enumerate(steps.items()):
+        left = 21 * column
+        axes.text(left + 9, -1.5, title, ha="center", fontsize=9, weight="bold")
+        for row, (name, partitions) in enumerate(members.items()):
+            text = name if partitions else f"{name}: idle"
+            _draw_box(axes, (left + 11.5, 4 * row, 7, 3), text, is_on=not partitions)
+            for each in partitions:
+                _draw_box(
+                    axes, (left, 4 * each, 7.5, 3), f"partition {each}", is_on=False, fill=PALE
+                )
+                _draw_arrow(axes, (left + 7.5, 4 * each + 1.5), (left + 11.5, 4 * row + 1.5), BLUE)
+    return _finished(axes)
+
+
+def show_backlogs(consumers: Mapping[str, tuple[int, int]]) -> Figure:
+    """Return a picture of the number of records that each consumer has processed, and its lag."""
+    processed, lags = zip(*consumers.values(), strict=True)
+    axes = _new_axes(7, 1.8, (0, 1.2 * sum(processed + lags)), (len(consumers) - 0.4, -0.6))
+    axes.set_axis_on()
+    axes.barh(list(consumers), processed, color=BLUE, label="processed")
+    axes.barh(list(consumers), lags, left=processed, color=RED, label="lag")
+    axes.set(xlabel="records")
+    axes.spines[["right", "top"]].set_visible(False)
+    axes.legend(frameon=False)
+    return _finished(axes)
+
+
+def as_svg(figure: Figure) -> str:
+    """Return a figure as SVG whose labels are text, which a browser draws with its own fonts."""
+    import matplotlib
+
+    file = StringIO()
+    with matplotlib.rc_context({"svg.fonttype": "none", "svg.hashsalt": "the same in each run"}):
+        no_metadata = dict.fromkeys(("Creator", "Date", "Format", "Type"))
+        figure.savefig(file, format="svg", bbox_inches="tight", metadata=no_metadata)
+    svg = re.sub(r"font-family: [^;\"]+", "font-family: 'DejaVu Sans', sans-serif", file.getvalue())
+    return re.sub(r"\s*\n\s*", " ", svg[svg.index("<svg") :]).strip() + "\n"
 
 
 def show_sequence(participants: Sequence[str], messages: Sequence[tuple[int, int, str]]) -> Figure:
@@ -262,7 +357,7 @@ def _draw_group(axes: Axes, part: str) -> None:
 
 
 def _draw_leader(axes: Axes, part: str) -> None:
-    _draw_box(axes, (22, 17, 47.5, 22.5), "", is_on=part == "failover")
+    _draw_box(axes, (22, 17, 47.5, 22.5), "", is_on=part in {"failover", "operations"})
     axes.text(24, 36.6, "broker 1: leader of the partition orders-0", fontsize=8)
     _draw_box(axes, (24, 31, 43.5, 4), "requests and responses", is_on=part == "protocol")
     is_on = part == "log"
@@ -279,7 +374,7 @@ def _draw_leader(axes: Axes, part: str) -> None:
 def _draw_others(axes: Axes, part: str) -> None:
     for number in (2, 3):
         left = 22 + 24.5 * (number - 2)
-        is_on = part in {"followers", "failover"}
+        is_on = part in {"followers", "failover", "operations"}
         _draw_box(axes, (left, 7, 23, 6), f"broker {number}: a copy of the log", is_on=is_on)
         _draw_arrow(axes, (left + 11.5, 17), (left + 11.5, 13.2), _color(part == "followers"))
     is_on = part in {"controller", "failover"}

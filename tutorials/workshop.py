@@ -10,7 +10,7 @@
     disk_directory()       create a directory that is removed when the kernel exits
 
     check("5.1", answer)   test the solution of an exercise
-    use_language("ko")     tell results, stories and hints in Korean
+    use_language("ko")     show results, stories, hints and figures in Korean
 
 The file is in the working directory, which is that of the notebook. Chapters 9 and 10 have files of
 their own, my_voter.py and my_in_sync.py.
@@ -25,7 +25,9 @@ import traceback
 from functools import partial, reduce
 from itertools import chain, count
 from pathlib import Path
-from typing import Any, Final, cast
+from typing import Any, Final, Literal, cast
+
+import click
 
 from .checker.files import FILES, NAIVE, naive, solved
 from .checker.process import BrokenRule
@@ -62,6 +64,10 @@ _chapter = CHAPTERS[-1]
 """The chapter of this notebook. The reader's file may have later ones."""
 
 
+class Unsolved(Exception):
+    """Ends "Run All" before the cells that need the reader's code."""
+
+
 def begin_chapter(chapter: int) -> None:
     """Give the reader's file the code of a chapter, except for the functions that are tasks."""
     global _chapter
@@ -94,27 +100,43 @@ def prepare(file: Path, chapter: int) -> str:
     return f"{file} has the given code of chapter {chapter}.{copy}\n{tasks}"
 
 
-def check_chapter(chapter: int) -> None:
-    """Print what works of a chapter, up to the first thing in the file that is missing or wrong."""
-    earlier = claims_before(chapter)
+def check_chapter(chapter: int, *, must_pass: int | Literal["all"] = 0) -> None:
+    """Print what works of a chapter, up to the first thing in the file that is missing or wrong.
+
+    `must_pass` is the number of checks on which the next cells rely. Raises Unsolved if fewer pass.
+    """
+    earlier, file, passed = claims_before(chapter), file_of(chapter), 0
     try:
-        for claim in run_checks(chapter, file_of(chapter)):
+        for claim in run_checks(chapter, file):
             if claim not in earlier:
-                say(f"ok  {claim}")
+                say(_colored(f"ok  {claim}", "green"))
+                passed += 1
     except Missing as missing:
         _show_failure(missing)
+        if must_pass == "all" or passed < must_pass:
+            message = f"To go on, solve the exercise above in {file}, and run this cell again."
+            raise Unsolved(message) from None
     else:
-        say(f"Chapter {chapter} is complete.")
+        say(_colored(f"Chapter {chapter} is complete.", "green"))
 
 
 def _show_failure(missing: Missing) -> None:
-    text = translated(f"{missing.told()}FAILED  {missing.summary()}", _language)
+    """Show the failure, and then its story, which would otherwise seem to belong to an "ok"."""
+    text = f"FAILED  {missing.summary()}\n{missing.told()}".rstrip()
     display = getattr(builtins, "display", None)  # A notebook's kernel defines it.
     if display and isinstance(missing, BrokenRule) and missing.story:
         html = translated_html(as_html(missing.found), _language)
-        display({"text/html": html, "text/plain": text}, raw=True)
+        display({"text/html": html, "text/plain": translated(text, _language)}, raw=True)
     else:
-        print(text)
+        say(_colored(text, "red"))
+
+
+def _colored(text: str, color: str) -> str:
+    """Colour the first line in a notebook. The output of a script stays plain."""
+    if not hasattr(builtins, "get_ipython"):
+        return text
+    first, newline, rest = text.partition("\n")
+    return click.style(first, fg=color, bold=True) + newline + rest
 
 
 def use_solution(*tasks: str) -> None:
@@ -150,11 +172,16 @@ def file_of(chapter: int) -> Path:
 
 
 def use_language(language: str) -> None:
-    """Tell results, stories and hints in "en" or "ko" from now on."""
+    """Show results, stories, hints and figures in "en" or "ko" from now on."""
     global _language
     if language not in LANGUAGES:
         raise ValueError(f"unknown language {language!r}; choose one of {', '.join(LANGUAGES)}")
     _language = language
+
+
+def current_language() -> str:
+    """Return the reader's language, "en" or "ko"."""
+    return _language
 
 
 def say(text: str) -> None:
@@ -213,7 +240,7 @@ def check(exercise: str, answer: Any) -> None:
     """Print whether the solution of an exercise is right, such as "5.1"; if not, what is wrong."""
     parts = cast(dict[str, Any], answer).values() if isinstance(answer, dict) else answer
     if answer is ... or (isinstance(answer, tuple | dict) and ... in parts):
-        say("Not yet: replace the dots with your answer.")
+        say(_colored("Not yet: replace the dots with your answer.", "red"))
         return
     chapter, _, number = exercise.partition(".")
     tests = importlib.import_module(f"{__package__}.exercises.chapter_{chapter.zfill(2)}")
@@ -226,11 +253,11 @@ def check(exercise: str, answer: Any) -> None:
         else:
             test(answer)
     except Missing as missing:
-        say(f"Not yet: {missing.summary()}")
+        say(_colored(f"Not yet: {missing.summary()}", "red"))
     except Exception as error:  # noqa: BLE001 (raised by the reader's code)
-        say(f"Not yet: {_explained(error, answer)}")
+        say(_colored(f"Not yet: {_explained(error, answer)}", "red"))
     else:
-        say("Right.")
+        say(_colored("Right.", "green"))
 
 
 def _explained(error: Exception, answer: Any) -> str:

@@ -2,12 +2,14 @@
 
 from pathlib import Path
 
+import click
 import nbclient
 import nbformat
 import pytest
 
 from minikafka.tutorials.checks.loops import fills_memory
 from minikafka.tutorials.kernel import INTERRUPTED
+from minikafka.tutorials.language import SVG_TEXT
 
 from .notebooks import unix_sockets
 
@@ -77,3 +79,24 @@ def test_a_cell_whose_loop_fills_the_memory_gets_a_hint(tmp_path: Path):
         notebook, config=unix_sockets(), timeout=120, allow_errors=True, coalesce_streams=True
     ).execute(cwd=tmp_path)
     assert [each.text.strip() for each in notebook.cells[0].outputs] == [fills_memory(2).summary()]
+
+
+@pytest.mark.slow
+def test_a_korean_notebook_has_its_labels_colours_and_a_sentence_at_the_end(tmp_path: Path):
+    sources = [
+        SET_UP + "from minikafka.tutorials.workshop import *\nuse_language('ko'); begin_chapter(1)",
+        "import matplotlib.pyplot as plt\nplt.xlabel('offset 3');",
+        "check('16.1', 70)",
+        "check_chapter(1, must_pass='all')",
+        "print('not reached')",
+    ]
+    notebook = nbformat.v4.new_notebook(cells=[*map(nbformat.v4.new_code_cell, sources)])
+    with pytest.raises(nbclient.exceptions.CellExecutionError, match="must_pass"):
+        nbclient.NotebookClient(
+            notebook, config=unix_sockets(), timeout=120, coalesce_streams=True
+        ).execute(cwd=tmp_path)
+    _, (figure,), (right,), (unsolved,), () = (cell.outputs for cell in notebook.cells)
+    assert "오프셋 3" in SVG_TEXT.findall(figure.data["image/svg+xml"])
+    assert right.text == click.style("정답입니다.", fg="green", bold=True) + "\n"
+    assert unsolved.text.startswith(click.style("실패  ", fg="red", bold=True, reset=False))
+    assert unsolved.text.endswith("my_broker.py에서 위의 과제를 풀고 이 셀을 다시 실행하세요.\n")

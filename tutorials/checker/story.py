@@ -86,7 +86,7 @@ def _lines(node: Node) -> list[str]:
 
 
 def as_html(story: Story) -> str:
-    """Return a table with each step above the nodes. Those that have not changed are pale.
+    """Return the failure, and a table with each step above the nodes. Unchanged nodes are pale.
 
     The columns share the width of the page, so that a phone shows all nodes. The styles are inline,
     because notebooks remove style sheets. The class keeps the site's styles for tables away.
@@ -101,11 +101,11 @@ def as_html(story: Story) -> str:
         rows.append("".join(_cell(node, is_pale=node in unchanged) for node in step.nodes))
     hint = f"<br>Hint: {escape(story.hint)}" if story.hint else ""
     return (
-        f'<div class="story"><p><b>{story.title}</b> {escape(story.legend)}</p>'
+        '<div class="story"><p style="border-left: 4px solid #d9453a; padding-left: 8px">'
+        f'<b style="color: #d9453a">FAILED  {escape(story.problem)}</b>{hint}</p>'
+        f"<p><b>{story.title}</b> {escape(story.legend)}</p>"
         f'<table class="steps" style="{TABLE}">'
-        f"{''.join(f'<tr>{each}</tr>' for each in rows)}</table>"
-        '<p style="border-left: 4px solid #c0392b; padding-left: 8px">'
-        f"<b>{escape(story.problem)}</b>{hint}</p></div>"
+        f"{''.join(f'<tr>{each}</tr>' for each in rows)}</table></div>"
     )
 
 

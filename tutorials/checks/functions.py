@@ -17,7 +17,7 @@ import traceback
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, Final, TextIO
+from typing import Any, BinaryIO, Final, TextIO
 
 from ...hosting.system.processes import ChildProcess
 from ...protocol.batch import read_header, validate_batch
@@ -217,7 +217,7 @@ def log_is_read(module: Any) -> None:
     for torn in (ENTRIES[2][:5], ENTRIES[2][:-1]):
         LOG.write_bytes(ENTRIES[0] + ENTRIES[1] + torn)
         with LOG.open("rb") as file:
-            found = list(module.read_entries(file))
+            found = _entries_of_torn_file(module, file)
             found_again = list(module.read_entries(file))
         expect(
             found == list(enumerate(BODIES[:2])),
@@ -229,6 +229,19 @@ def log_is_read(module: Any) -> None:
             "read_entries does not find the entries when it reads the same file again.",
             "Begin with file.seek(0).",
         )
+
+
+def _entries_of_torn_file(module: Any, file: BinaryIO) -> list[object]:
+    try:
+        return list(module.read_entries(file))
+    except struct.error as error:
+        if not file.closed and file.read(1):  # It has not reached the torn entry.
+            raise
+        raise Missing(
+            f"The file raises {type(error).__name__}: {error}.",
+            "A torn file can end inside the 12 bytes before a body. Stop when `read` returns too "
+            f"few bytes. {_place(error, Path(module.__file__))}",
+        ) from error
 
 
 def log_recovers(module: Any) -> None:

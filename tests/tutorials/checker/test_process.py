@@ -39,7 +39,7 @@ def test_a_notebook_draws_the_story(monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(builtins, "display", lambda data, raw: shown.update(data), raising=False)
     begin_chapter(10)
     check_chapter(10)
-    assert "<table " in shown["text/html"]
+    assert shown["text/html"].index("FAILED") < shown["text/html"].index("<table ")
     assert Path(".my_in_sync.last-failure").exists()
 
 

@@ -1,0 +1,48 @@
+"""What `check_chapter` tells a reader whose file is wrong."""
+
+from pathlib import Path
+
+import pytest
+
+from minikafka.tutorials.stages import stage
+from minikafka.tutorials.workshop import MY_BROKER, Unsolved, check_chapter
+
+pytestmark = pytest.mark.slow
+
+WITHOUT_FSYNC = stage(1).replace("os.fsync(self.file.fileno())", "pass")
+IGNORES_A_SHORT_HEADER = stage(1).replace(")) == ENTRY_START.size:", ")):")
+
+
+@pytest.fixture(autouse=True)
+def in_an_empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def test_a_failure_comes_before_its_story(capsys: pytest.CaptureFixture[str]):
+    MY_BROKER.write_text(WITHOUT_FSYNC)
+    check_chapter(1)
+    starts = [line.split()[0] for line in capsys.readouterr().out.splitlines()]
+    assert starts == ["ok", "ok", "FAILED", "Hint:", "1.", "2.", "3."]
+
+
+def test_a_chapter_stops_only_if_the_next_cells_need_the_failed_check():
+    MY_BROKER.write_text(WITHOUT_FSYNC)
+    check_chapter(1, must_pass=2)
+    with pytest.raises(Unsolved, match=r"exercise above in my_broker\.py"):
+        check_chapter(1, must_pass=3)
+
+
+@pytest.mark.parametrize(
+    ("text", "is_torn"),
+    [(IGNORES_A_SHORT_HEADER, True), (stage(1).replace("unpack(start)", "unpack(b'')"), False)],
+    ids=["short header", "another mistake"],
+)
+def test_a_short_header_gets_the_hint_about_the_torn_file(
+    text: str, is_torn: bool, capsys: pytest.CaptureFixture[str]
+):
+    MY_BROKER.write_text(text)
+    check_chapter(1)
+    failure, hint = capsys.readouterr().out.splitlines()
+    assert failure.startswith("FAILED  The file raises error: ")
+    assert ("torn file" in hint) is is_torn
+    assert "See line " in hint
