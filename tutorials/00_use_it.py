@@ -2,6 +2,10 @@
 """
 # 0. Use it
 
+> **What is Kafka, and what is it good for?**
+
+![Producers write to a topic in a broker, and consumers read it](figures/00.svg)
+
 **Apache Kafka** is a system that stores streams of events, such as orders, payments or clicks, and
 passes them from the programs that write them to the programs that read them. It appends each event
 to a log on disk, and keeps copies on several machines. So readers can work at their own pace, and a
@@ -16,21 +20,23 @@ You can read the chapter as it is. To run it, [copy the notebooks](README.md#run
 a folder of yours, and press Shift+Enter in each cell.
 
 If your question is how to survive a burst of requests, or how large a pool of workers should be,
-read this chapter and then [chapter 11](11_two_labs.ipynb), which measures both.
+read this chapter and then [chapter 11](11_two_labs.ipynb), which measures both. If something
+puzzles you at work, [Everyday problems](16_everyday_problems.ipynb) has the usual causes and cures.
 
 A **broker** is the server in the middle. **Producers** send it **records**, which other systems
 call messages or events. The broker stores them, and **consumers** read them. A **topic** is a named
-collection of records, here `orders`:
+collection of records, such as `orders` in the picture.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
     set_up_kernel()
 
     from minikafka.tutorials.classroom import Broker, run_worker, wait_for_assignment
-    from minikafka.tutorials.pictures import show_hierarchy, show_lag, show_overview
+    from minikafka.tutorials.pictures import show_hierarchy, show_keys, show_lag, show_members
     from minikafka.tutorials.workshop import check
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -38,8 +44,6 @@ except ImportError as error:
 import time
 from datetime import timedelta
 from itertools import count
-
-show_overview()
 
 # %% [markdown]
 """
@@ -53,7 +57,12 @@ show_hierarchy()
 
 # %% [markdown]
 """
-Other brokers can also keep copies of a partition (chapter 8). One broker is enough for now.
+Other brokers can also keep copies of a partition (chapter 8). To see all this live, run
+`minikafka cluster --ui` in a terminal, and open the address that it prints:
+
+![The web UI: nodes, topics, partitions, segments and a group](../docs/pictures/ui-cluster.png)
+
+One broker is enough for this chapter.
 
 This cell starts a broker, and connects a producer to it. Each experiment gets a new topic, so you
 can run a cell as often as you like.
@@ -131,7 +140,9 @@ RabbitMQ, a message is deleted once it is processed. Kafka keeps records for a s
 default, whether they were read or not. So several programs can read the same records, and a
 program can read them again after you have fixed a bug.
 
-Choose Kafka if you need that, or if there are very many records. Choose a classic queue, such as
+### Kafka or RabbitMQ
+
+Choose Kafka to read records again, or if there are very many. Choose a classic queue, such as
 RabbitMQ or Amazon SQS, if each job is done once and you need priorities or routing rules. For a few
 jobs, a table in your database is enough. If the caller needs the answer now, call the service
 directly. [Log or queue](../docs/moving-to-kafka.md#log-or-queue) compares them.
@@ -150,13 +161,15 @@ them the same **key**. The producer computes the partition as `hash(key) % numbe
 # %%
 def write(producer, topic, customer, event):
     stored = producer.send_and_wait(topic, event.encode(), key=customer.encode())
-    print(f"{customer:5} {event:7} -> partition {stored.partition}, offset {stored.offset}")
+    return customer, event, stored.partition
 
 
-topic = new_topic(partitions=2)
+topic, written = new_topic(partitions=2), []
 for event in ("ordered", "paid"):
     for customer in ("alice", "bob", "carol"):
-        write(producer, topic, customer, event)
+        written.append(write(producer, topic, customer, event))
+
+show_keys(written, partitions=2)
 
 # %% [markdown]
 """
@@ -167,13 +180,7 @@ key are spread over all partitions, so they have no common order.
 
 Choose a key with many different values, such as a customer id. With the country as the key, most
 records may land in one **hot partition**, whose consumer falls behind while the others are idle.
-More consumers do not help, because only one member of a group reads this partition. Nor do more
-partitions, if one key has most of the records.
-
-So use the narrowest key that keeps the order that you need, such as the order id instead of the
-customer id. If one key is still too large, add a suffix from 0 to 9 to it. This *salting* spreads
-its records over up to ten partitions, and gives up their order. If many keys merely share a
-partition, its consumer can process different keys in parallel (chapter 11).
+[Everyday problems](16_everyday_problems.ipynb#one-consumer-has-all-the-lag) shows this, and a cure.
 
 ## Adding partitions changes the order
 
@@ -182,12 +189,13 @@ The shop grows, and you add a partition. What happens to `hash(key) % number of 
 
 # %%
 topic = new_topic(partitions=2)
-write(producer, topic, "carol", "ordered")
-write(producer, topic, "carol", "paid")
+written = [write(producer, topic, "carol", event) for event in ("ordered", "paid")]
 
 admin.create_partitions({topic: 3})
 with Producer(bootstrap_servers=servers) as new_producer:  # a running one notices within minutes
-    write(new_producer, topic, "carol", "shipped")
+    written.append(write(new_producer, topic, "carol", "shipped"))
+
+show_keys(written, partitions=3)
 
 # %% [markdown]
 """
@@ -216,15 +224,17 @@ def member(topic, group, **options):
     ).start()
 
 
-topic, members = new_topic(partitions=3), {}
+topic, members, steps = new_topic(partitions=3), {}, {}
 for name in ("ann", "ben", "cat", "dan"):
     members[name] = member(topic, "mail", client_id=name)
-    print(f"{name} joins:", wait_for_assignment(members, partitions=3))
+    steps[f"{name} joins"] = wait_for_assignment(members, partitions=3)
 members.pop("ann").close()
-print("ann leaves:", wait_for_assignment(members, partitions=3))
+steps["ann leaves"] = wait_for_assignment(members, partitions=3)
 
 for consumer in members.values():
     consumer.close()
+
+show_members(steps)
 
 # %% [markdown]
 """
@@ -303,7 +313,9 @@ shrinks afterwards. If it *keeps* growing, look at the lag of each partition:
 | all partitions | the group is too slow | faster code, or more members (up to one per partition) |
 | one partition | a hot key, or a record that keeps failing | a better key, or a later retry |
 
-**Try it in your browser:** [send a burst, and add or kill workers](../docs/browser.md#workers).
+**Try it in your browser:** with `minikafka cluster --ui`, **Try it** lets you write keys and add
+members. If you build the documentation site, you can also
+[send a burst, and add or kill workers](../docs/browser.md#workers).
 
 A member can also be too slow for its group. If it does not ask for records for
 `max.poll.interval.ms`, five minutes by default, it loses its partitions. Here the limit is two
@@ -394,7 +406,8 @@ While they wait, they are stored in the broker, and survive a restart of the wor
   Libraries build them from additional topics, as `tasks/queue.py::Queue` does.
 
 In [chapter 1](01_a_log_is_a_file.ipynb), you start to build the broker that you have just used. Or
-go straight to [chapter 11](11_two_labs.ipynb), which is about queues and pools of workers.
+go straight to [chapter 11](11_two_labs.ipynb), which is about queues and pools of workers, or to
+[Everyday problems](16_everyday_problems.ipynb).
 
 ## Exercises
 

@@ -2,6 +2,10 @@
 """
 # 1. A log is a file
 
+> **Where does a broker keep its records?**
+
+![A cluster, with the log in orange](figures/01.svg)
+
 A message broker receives messages from some programs and delivers them to others. In chapters 1 to
 8 you write one, which programs made for Apache Kafka can use. This chapter starts the finished
 broker, takes it apart, and finds a file at its centre. Then you write the code for this file.
@@ -11,6 +15,7 @@ You need to know Python, but not Kafka. If you have never used a broker, begin w
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -20,7 +25,6 @@ try:
     import matplotlib.pyplot as plt
 
     from minikafka.tutorials.classroom import BLUE, GREEN, GREY, Broker
-    from minikafka.tutorials.pictures import show_system
     from minikafka.tutorials.workshop import (
         begin_chapter,
         check,
@@ -93,15 +97,9 @@ There is no database. Each partition is a file, its *log*, and each record was a
 The rest of the broker is built around this file: it finds records in it (chapters 2 and 3), lets
 clients write and read it (chapters 4 to 7), and copies it to other brokers (chapter 8).
 
-This picture of a whole cluster returns in later chapters, with the chapter's part in orange. You do
-not have to understand the other parts yet.
-"""
+The picture at the top shows a whole cluster. It returns in later chapters, with the chapter's part
+in orange. You do not have to understand the other parts yet.
 
-# %%
-show_system("log")
-
-# %% [markdown]
-"""
 ## An append-only log
 
 A **log** is a list of records. New records are added at the end, and existing records never change.
@@ -283,7 +281,7 @@ use_solution("read_entries", "Log.append")
 '''
 
 # %%
-check_chapter(1)
+check_chapter(1, must_pass="all")
 
 # %% [markdown]
 """
@@ -399,9 +397,8 @@ topic of chapter 8.
 - **No `fsync` before the acknowledgement.** By default, Kafka acknowledges a record that is only in
   the page cache, and lets the operating system write it later. It relies on copies on other brokers
   (chapter 8). minikafka waits for `fsync`, so that a single broker is safe, too.
-- **Why Kafka is fast.** It only appends to files, serves recent records from the page cache,
-  handles records in batches (chapter 3), sends them without copying (chapter 6), and spreads
-  partitions over many brokers.
+- **Speed.** Appending is one of the reasons
+  [why Kafka is fast](16_everyday_problems.ipynb#why-kafka-is-fast).
 
 ## Exercises
 

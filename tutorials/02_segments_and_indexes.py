@@ -2,6 +2,10 @@
 """
 # 2. Segments and indexes
 
+> **How does a broker find one record among millions?**
+
+![A cluster, with the segments in orange](figures/02.svg)
+
 **At the end of this chapter,** your log continues after a crash in the middle of a write, and finds
 any record without reading those before it.
 
@@ -14,6 +18,7 @@ into several files, and how it deletes old records.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -23,7 +28,6 @@ try:
     import matplotlib.pyplot as plt
 
     from minikafka.tutorials.classroom import BLUE, GREEN, GREY, ORANGE, Broker
-    from minikafka.tutorials.pictures import show_system
     from minikafka.tutorials.workshop import (
         begin_chapter,
         check,
@@ -39,8 +43,6 @@ import struct
 import time
 from bisect import bisect_right
 from io import BytesIO
-
-show_system("segments")
 
 # %% [markdown]
 """
@@ -192,7 +194,7 @@ use_solution("Log.recover", "Log.read")
 '''
 
 # %%
-check_chapter(2)
+check_chapter(2, must_pass="all")
 
 # %% [markdown]
 """
@@ -295,7 +297,11 @@ figure.tight_layout()
 
 [Retention](../docs/glossary.md#log) deletes records that are too old (`retention.ms`), or the
 oldest ones if the partition is too large (`retention.bytes`). The broker always deletes whole
-segments, because this only removes files. The next cell limits the partition to 150,000 bytes:
+segments, because this only removes files.
+
+By default, it looks for such segments only every five minutes. So that you need not wait, we have
+started this broker with `log.retention.check.interval.ms=200`.
+The next cell limits the partition to 150,000 bytes:
 """
 
 # %%

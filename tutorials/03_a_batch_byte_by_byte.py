@@ -2,6 +2,10 @@
 """
 # 3. A record batch, byte by byte
 
+> **What does a record look like as bytes?**
+
+![A cluster, with a batch in orange](figures/03.svg)
+
 **At the end of this chapter,** your broker stores records in Kafka's own format, and notices a
 damaged byte. A tool for Kafka's files can read yours.
 
@@ -12,6 +16,7 @@ this is one reason why it is fast.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -21,7 +26,6 @@ try:
     import matplotlib.pyplot as plt
 
     from minikafka.tutorials.classroom import BLUE, GREEN, GREY, ORANGE, RED, Broker
-    from minikafka.tutorials.pictures import show_system
     from minikafka.tutorials.workshop import (
         begin_chapter,
         check,
@@ -37,8 +41,6 @@ import json
 import struct
 import subprocess
 import sys
-
-show_system("batch")
 
 # %% [markdown]
 """
@@ -294,7 +296,7 @@ use_solution("encode_record", "encode_batch", "is_intact", "read_entries")
 '''
 
 # %%
-check_chapter(3)
+check_chapter(3, must_pass="all")
 
 # %% [markdown]
 """

@@ -2,6 +2,10 @@
 """
 # 4. Kafka's protocol on the wire
 
+> **What do a client and a broker say to each other?**
+
+![A cluster, with the requests in orange](figures/04.svg)
+
 **At the end of this chapter,** your file is a server. A client made for Apache Kafka connects to
 it, and lists its topics.
 
@@ -10,6 +14,7 @@ sends a request, and the broker sends a response. You first do this by hand, wit
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -18,7 +23,7 @@ try:
     from confluent_kafka.admin import AdminClient
 
     from minikafka.tutorials.classroom import Broker
-    from minikafka.tutorials.pictures import show_sequence, show_system
+    from minikafka.tutorials.pictures import show_sequence
     from minikafka.tutorials.workshop import (
         MyBroker,
         begin_chapter,
@@ -31,8 +36,6 @@ except ImportError as error:
 
 import socket
 import struct
-
-show_system("protocol")
 
 # %% [markdown]
 """
@@ -244,7 +247,7 @@ use_solution("read_frame", "api_versions", "metadata")
 '''
 
 # %%
-check_chapter(4)
+check_chapter(4, must_pass="all")
 
 # %% [markdown]
 """

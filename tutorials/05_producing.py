@@ -2,6 +2,10 @@
 """
 # 5. Producing: acks and retries
 
+> **How can a producer retry without writing a record twice?**
+
+![A cluster, with the producers in orange](figures/05.svg)
+
 **At the end of this chapter,** a real producer writes to your broker. A record that it sends twice
 is stored once, even if the broker crashes in between.
 
@@ -10,6 +14,7 @@ lost, and then the producer has to guess.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -19,7 +24,6 @@ try:
     import matplotlib.pyplot as plt
 
     from minikafka.tutorials.classroom import BLUE
-    from minikafka.tutorials.pictures import show_system
     from minikafka.tutorials.workshop import (
         MyBroker,
         begin_chapter,
@@ -32,8 +36,6 @@ except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
 import time
-
-show_system("producers")
 
 # %% [markdown]
 """
@@ -231,7 +233,7 @@ use_solution("producer_of", "append_once")
 '''
 
 # %%
-check_chapter(5)
+check_chapter(5, must_pass="all")
 
 # %% [markdown]
 """

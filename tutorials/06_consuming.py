@@ -2,6 +2,10 @@
 """
 # 6. Consuming: offsets and long polling
 
+> **How does a consumer learn of new records?**
+
+![A cluster, with the consumers in orange](figures/06.svg)
+
 **At the end of this chapter,** a real consumer reads from your broker, and gets each new record as
 soon as it is stored. Your own code then does all that you saw at the start of chapter 1.
 
@@ -10,6 +14,7 @@ each consumer only remembers the offset at which it continues.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -19,7 +24,6 @@ try:
     import matplotlib.pyplot as plt
 
     from minikafka.tutorials.classroom import BLUE, GREEN, GREY, ORANGE, RED
-    from minikafka.tutorials.pictures import show_system
     from minikafka.tutorials.workshop import (
         MyBroker,
         begin_chapter,
@@ -34,8 +38,6 @@ import random
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-
-show_system("consumers")
 
 # %% [markdown]
 """
@@ -228,7 +230,7 @@ use_solution("fetch", "find_offset")
 '''
 
 # %%
-check_chapter(6)
+check_chapter(6, must_pass="all")
 
 # %% [markdown]
 """

@@ -2,6 +2,10 @@
 """
 # 7. Consumer groups and rebalancing
 
+> **How do several consumers share the work?**
+
+![A cluster, with the group in orange](figures/07.svg)
+
 **At the end of this chapter,** several consumers share the records of your broker. One takes over
 when another fails, and continues at the offset that the other has committed.
 
@@ -12,6 +16,7 @@ and to distribute the work among its members.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -22,7 +27,7 @@ try:
     from minikafka.tutorials.classroom import Broker, live_picture
     from minikafka.tutorials.group_members import GroupMembers
     from minikafka.tutorials.joining import watch_join
-    from minikafka.tutorials.pictures import show_sequence, show_system, show_timelines
+    from minikafka.tutorials.pictures import show_sequence, show_timelines
     from minikafka.tutorials.workshop import (
         MyBroker,
         begin_chapter,
@@ -35,8 +40,6 @@ except ImportError as error:
 
 import asyncio
 import time
-
-show_system("group")
 
 # %% [markdown]
 """
@@ -307,7 +310,7 @@ use_solution("committed_offset", "Group.join", "Group.check", "heartbeat")
 '''
 
 # %%
-check_chapter(7)
+check_chapter(7, must_pass="all")
 
 # %% [markdown]
 """

@@ -2,6 +2,10 @@
 """
 # 8. Replication: in-sync replicas and the high watermark
 
+> **How does a record survive the loss of its broker?**
+
+![A cluster, with the followers in orange](figures/08.svg)
+
 **At the end of this chapter,** two of your brokers keep the same log. You kill one under load, the
 other replaces it, and no acknowledged record is lost.
 
@@ -12,6 +16,7 @@ Then you watch it lose records in three ways, and you prevent each of them as Ka
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -29,7 +34,7 @@ try:
         BrokerCluster,
         live_picture,
     )
-    from minikafka.tutorials.pictures import show_epochs, show_sequence, show_system
+    from minikafka.tutorials.pictures import show_epochs, show_sequence
     from minikafka.tutorials.workshop import (
         MyBroker,
         begin_chapter,
@@ -41,8 +46,6 @@ except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
 import time
-
-show_system("followers")
 
 # %% [markdown]
 """
@@ -128,7 +131,7 @@ This chapter has four steps. After each one, the check gets further. For now, on
 '''
 
 # %%
-check_chapter(8)
+check_chapter(8, must_pass=1)
 
 # %% [markdown]
 """
@@ -265,7 +268,7 @@ use_solution("high_watermark")
 '''
 
 # %%
-check_chapter(8)
+check_chapter(8, must_pass=3)
 print()
 lose_the_leader()
 
@@ -304,7 +307,7 @@ use_solution("wait_for_replicas")
 '''
 
 # %%
-check_chapter(8)
+check_chapter(8, must_pass=5)
 print()
 lose_the_leader()
 
@@ -465,7 +468,7 @@ use_solution("end_of_epoch", "truncate_to_leader")
 '''
 
 # %%
-check_chapter(8)
+check_chapter(8, must_pass="all")
 print()
 let_the_old_leader_return()
 
@@ -485,8 +488,10 @@ In the source, `broker/replica/in_sync.py::InSync` has the rules for in-sync rep
 watermark, and `broker/replica/fetcher.py` copies and truncates.
 [Replication](../docs/replication.md) explains the details.
 
-**Try it in your browser:** [follow a record to three replicas](../docs/browser.md#replication).
-Then freeze a follower, and watch it leave the in-sync replicas.
+**Try it in your browser:** run `minikafka cluster --ui`, create a topic, and open a partition's
+[live picture](../docs/ui.md#live-picture). Follow a record to three replicas. Then freeze a
+follower, and watch it leave the in-sync replicas. If you build the documentation site, it has
+[a simulation](../docs/browser.md#replication) of this.
 
 ### min.insync.replicas
 
@@ -497,6 +502,11 @@ with `acks=all`, and the high watermark does not rise.
 With three replicas and `min.insync.replicas=2`, which is minikafka's default for such a topic, one
 broker can fail, and producers wait for a few seconds at most. If a second one fails, producers
 cannot write, but no acknowledged record is lost.
+
+In a cluster of three, the last broker is then also without a majority (chapter 9). It cannot know
+whether it was replaced, so after a few seconds it stops serving reads, too. In Kafka, it keeps
+serving them for the partitions that it leads.
+[Everyday problems](16_everyday_problems.ipynb#two-of-three-brokers-are-down) shows this failure.
 
 ## The cost of acks=all with three replicas
 

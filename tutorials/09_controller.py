@@ -2,6 +2,10 @@
 """
 # 9. Electing a controller: majorities and Raft
 
+> **How do machines that can fail agree on one decision?**
+
+![A cluster, with the controller in orange](figures/09.svg)
+
 **At the end of this chapter,** machines that run your code agree on one leader and one log,
 although they crash and their messages are lost or late.
 
@@ -23,6 +27,7 @@ in which they fail. Allow two to three hours. You do not need your broker of cha
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -31,7 +36,7 @@ try:
     import matplotlib.pyplot as plt
 
     from minikafka.tutorials.classroom import GREEN, GREY, ORANGE
-    from minikafka.tutorials.pictures import show_sequence, show_system
+    from minikafka.tutorials.pictures import show_sequence
     from minikafka.tutorials.quorum import Quorum
     from minikafka.tutorials.workshop import begin_chapter, check, check_chapter, use_solution
 except ImportError as error:
@@ -39,8 +44,6 @@ except ImportError as error:
 
 import random
 from itertools import combinations
-
-show_system("controller")
 
 # %% [markdown]
 """
@@ -471,8 +474,9 @@ show_sequence(
 
 # %% [markdown]
 """
-**Try it in your browser:** [kill the controller of three nodes](../docs/browser.md#controller), and
-watch the election.
+**Try it in your browser:** run `minikafka cluster --ui`, kill the controller, and see which node
+takes over. If you build the documentation site, [a simulation](../docs/browser.md#controller) shows
+the election itself.
 
 To do the same with real processes, run `minikafka cluster --ui` in a terminal, and open the address
 that it prints. The [live picture](../docs/ui.md#live-picture) shows the replicas of a partition,

@@ -2,6 +2,10 @@
 """
 # 10. Failover: when a broker fails
 
+> **What happens when a leader fails?**
+
+![A cluster, with the brokers in orange](figures/10.svg)
+
 **At the end of this chapter,** your rules replace a failed leader without losing an acknowledged
 record. Then you kill two brokers of a running cluster, and find every such record again.
 
@@ -12,6 +16,7 @@ of the mistakes that it finds. Allow two hours.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -31,15 +36,12 @@ try:
     )
     from minikafka.tutorials.labs.cluster_picture import cluster_figure
     from minikafka.tutorials.labs.cluster_view import look
-    from minikafka.tutorials.pictures import show_system
     from minikafka.tutorials.workshop import begin_chapter, check, check_chapter, use_solution
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
 
 import asyncio
 import time
-
-show_system("failover")
 
 # %% [markdown]
 """
@@ -340,9 +342,11 @@ What if the old leader is still running, but cannot reach the other brokers?
 
 - With `acks=all`, it waits for its followers. They now fetch from the new leader, and the old one
   cannot remove them from the list without the controller. So it does not acknowledge any record.
-- With `acks=1`, it acknowledges records until it notices that it has no connection to a controller,
-  which takes at most the session timeout: each answered heartbeat gives it a *lease*, the right to
-  lead for this long (only in minikafka). These records are lost when it follows the new leader.
+- With `acks=1`, it acknowledges records until its *lease* ends, the right to lead (only in
+  minikafka). These records are lost when it follows the new leader. Each answered heartbeat renews
+  the lease for one session timeout. Without a controller, a leader goes on while its in-sync
+  followers and a majority of the voters still fetch from it. This leader is cut off from them, so
+  it stops after the session timeout.
 
 This cluster has a topic with three partitions, three replicas and `min.insync.replicas=2`:
 """
@@ -578,8 +582,9 @@ read on.
 Chapter 8 lists the cases in which a failure can lose records, such as `acks=1`,
 `min.insync.replicas=1` and unclean leader elections.
 
-**Try it in your browser:**
-[kill a leader, and step through the failover](../docs/browser.md#failover). Then see
+**Try it in your browser:** run `minikafka cluster --ui`, and kill a leader in a partition's
+[live picture](../docs/ui.md#live-picture). If you build the documentation site, it simulates
+[a failover](../docs/browser.md#failover) and
 [what `acks=1` loses](../docs/browser.md#lost-records).
 
 ## What to remember

@@ -2,12 +2,17 @@
 """
 # 11. Queues and thread pools: two experiments
 
+> **When does a queue help, and how many threads do its workers need?**
+
+![A cluster, with the workers in orange](figures/11.svg)
+
 **At the end of this chapter,** a service answers twice as many requests as it can process, and
 loses none. You also know how many threads its workers need. You only need
 [chapter 0](00_use_it.ipynb) for this.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 

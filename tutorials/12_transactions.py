@@ -2,6 +2,10 @@
 """
 # 12. Transactions: all records or none (optional)
 
+> **How do you write several records, so that all of them count or none?**
+
+![A cluster, with a transaction in orange](figures/12.svg)
+
 **At the end of this chapter,** a program can crash halfway through a transfer, and consumers see
 either the whole transfer or nothing of it. No other chapter needs this one.
 
@@ -11,6 +15,7 @@ at what is left in the log, and see how a transaction repairs it.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -20,7 +25,7 @@ try:
     import sqlalchemy
 
     from minikafka.tutorials.classroom import BLUE, GREEN, GREY, RED, Broker, run_worker
-    from minikafka.tutorials.pictures import show_offsets, show_sequence, show_system
+    from minikafka.tutorials.pictures import show_offsets, show_sequence
     from minikafka.tutorials.workshop import check, disk_directory
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
@@ -37,8 +42,6 @@ from minikafka import NewTopic
 from minikafka.sync import AdminClient, Producer
 
 ALICE, BOB = 0, 1  # each has a partition
-
-show_system("transactions")
 
 # %% [markdown]
 """

@@ -2,6 +2,10 @@
 """
 # 13. Share groups: more workers than partitions (optional)
 
+> **What if a topic has too few partitions for your workers?**
+
+![A cluster, with a share group in orange](figures/13.svg)
+
 **At the end of this chapter,** twenty workers share one partition, and the record of a failed
 worker goes to another one. No other chapter needs this one.
 
@@ -11,6 +15,7 @@ this chapter you try it with two kinds of group, and find out what the faster on
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 
@@ -20,7 +25,6 @@ try:
     from minikafka.tutorials.pictures import (
         Bar,
         show_offsets,
-        show_system,
         show_timelines,
         show_window,
     )
@@ -40,7 +44,6 @@ broker = Broker("-c", "group.share.min.record.lock.duration.ms=1000")  # allow s
 servers = broker.bootstrap_servers
 admin = AdminClient(bootstrap_servers=servers)
 admin.start()
-show_system("sharing")
 
 # %% [markdown]
 """

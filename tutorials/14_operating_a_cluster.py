@@ -2,6 +2,10 @@
 """
 # 14. Operating a cluster (optional)
 
+> **How do you change a cluster while it is running?**
+
+![A cluster, with the brokers in orange](figures/14.svg)
+
 **At the end of this chapter,** you have added a broker to a cluster, restarted all its nodes and
 damaged a file, without losing a record. No other chapter needs this one.
 
@@ -13,6 +17,7 @@ You need replication (chapter 8) and failover (chapter 10).
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 

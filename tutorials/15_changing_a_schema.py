@@ -2,6 +2,10 @@
 """
 # 15. Changing a schema (optional)
 
+> **How do you change your records without breaking their consumers?**
+
+![A producer renames a field, and a consumer fails](figures/15.svg)
+
 **At the end of this chapter,** you can add a field to your records while old consumers keep
 running, and a change that would break them is refused. No other chapter needs this one.
 
@@ -12,6 +16,7 @@ a Schema Registry prevent it.
 """
 
 # %%
+# Run this cell first: it sets up the chapter.
 try:
     from minikafka.tutorials.kernel import set_up_kernel
 

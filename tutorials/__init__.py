@@ -5,11 +5,11 @@ small_voter   the Raft voter of chapter 9
 small_in_sync the in-sync rules of chapter 10
 checks        tests a reader's broker
 checker       searches for mistakes in a reader's voter and in-sync rules
-language      translates their stories and hints
+language      translates their stories and hints, and the labels of figures
 workshop      what readers do in a chapter: continue their broker, check it, solve exercises
 kernel        lets readers interrupt a cell and run it again
 directories   temporary directories, which are removed even after a kernel's crash
-course_copy   copies the notebooks and the demos into a reader's folder
+course_copy   copies the notebooks, the demos and the manual into a reader's folder
 exercises     tests of their solutions
 time_limit    ends a solution that does not finish, or fills the memory
 classroom     brokers, workers and colours for the notebooks

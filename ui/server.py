@@ -329,10 +329,12 @@ class UiServer:
 
     async def _chapter_picture(self, request: web.Request) -> web.StreamResponse:
         number, index = int(request.match_info["number"]), int(request.match_info["index"])
-        picture = chapter_picture(number, index)
+        language = "ko" if request.query.get("language") == "ko" else "en"
+        picture = chapter_picture(number, index, language)
         if picture is None:
             raise web.HTTPNotFound(reason="there is no such picture")
-        return web.Response(body=picture, content_type="image/png")
+        kind = "image/svg+xml" if picture.startswith(b"<svg") else "image/png"
+        return web.Response(body=picture, content_type=kind)
 
     async def _groups(self, request: web.Request) -> web.StreamResponse:
         return success(await self._reader.list_groups())

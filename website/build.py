@@ -63,6 +63,7 @@ MERMAID: Final = Path.home() / ".cache/minikafka/mermaid-12.4.1/mermaid.min.js"
 def places() -> dict[str, str]:
     """Each file of the project that is on the site, and its place there."""
     files = [path for path in (ROOT / "docs").rglob("*") if path.suffix in COPIED]
+    files += (ROOT / "tutorials").glob("**/figures/*.svg")
     names = [path.relative_to(ROOT).as_posix() for path in files]
     found = {name: name.removeprefix("docs/") for name in names}
     for notebook in sorted((ROOT / "tutorials").rglob("*.ipynb")):

@@ -62,6 +62,7 @@ nav:
           - 13 Share groups (optional): tutorials/13_share_groups.md
           - 14 Operating a cluster (optional): tutorials/14_operating_a_cluster.md
           - 15 Changing a schema (optional): tutorials/15_changing_a_schema.md
+          - 16 Everyday problems (optional): tutorials/16_everyday_problems.md
           - Interview questions: tutorials/interview_questions.md
           - The small broker: tutorials/small_broker.md
           - Which value to choose: tutorials/choosing_values.md
@@ -164,6 +165,7 @@ nav:
       - 13 공유 그룹 (선택): tutorials/ko/13_share_groups.md
       - 14 클러스터 운영하기 (선택): tutorials/ko/14_operating_a_cluster.md
       - 15 스키마 바꾸기 (선택): tutorials/ko/15_changing_a_schema.md
+      - 16 자주 겪는 문제 (선택): tutorials/ko/16_everyday_problems.md
       - 용어집: glossary.ko.md
       - 면접 질문: tutorials/ko/interview_questions.md
       - 어떤 값을 고를까: tutorials/ko/choosing_values.md

@@ -86,11 +86,11 @@ def split(source: str) -> tuple[str, str, str]:
 
 
 def is_import(statement: ast.stmt) -> bool:
-    """Whether a statement is an import, a `try` around imports, or the choice of a language."""
+    """Whether a statement is an import, a `try` around imports, or the kernel's set-up."""
     if isinstance(statement, ast.Try):
         return all(map(is_import, statement.body))
-    is_language = ast.unparse(statement).startswith("use_language(")
-    return is_language or isinstance(statement, ast.Import | ast.ImportFrom)
+    is_set_up = ast.unparse(statement).startswith(("set_up_kernel(", "use_language("))
+    return is_set_up or isinstance(statement, ast.Import | ast.ImportFrom)
 
 
 def output_fence(title: str, *, is_prose: bool = False) -> str:
@@ -112,7 +112,8 @@ def outputs_of(cell: Any, page: Path, words: Words) -> Iterator[str]:
     for number, output in enumerate(cell.outputs):
         if html := output.get("data", {}).get("text/html"):
             yield html
-        if png := output.get("data", {}).get("image/png"):
-            picture = page.with_name(f"{page.stem}-{cell.id}-{number}.png")
-            picture.write_bytes(base64.b64decode(png))
+        svg, png = (output.get("data", {}).get(f"image/{each}") for each in ("svg+xml", "png"))
+        if svg or png:  # Only SVG has translated labels.
+            picture = page.with_name(f"{page.stem}-{cell.id}-{number}.{'svg' if svg else 'png'}")
+            picture.write_bytes(svg.encode() if svg else base64.b64decode(png))
             yield f"[![{words.picture}]({picture.name})]({picture.name})"

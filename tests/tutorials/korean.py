@@ -6,7 +6,7 @@
 python -m tests.tutorials.korean            write those that have changed
 
 The code, its output and the blocks of code in the text are those of the English notebook. But the
-first cell chooses Korean, and what the checks have said is translated.
+first cell chooses Korean, and the output of the checks and the labels of figures are translated.
 """
 
 import copy
@@ -19,14 +19,11 @@ import nbformat
 
 from minikafka.tutorials import language
 
-from .notebooks import TUTORIALS, Cell, Notebook
+from .notebooks import TUTORIALS, Cell, Notebook, choose_korean
 
 TRANSLATIONS: Final = TUTORIALS / "ko"
 SEPARATOR: Final = "\n<!-- cell -->\n"
-END_OF_IMPORTS: Final = " from None\n\n"
-USE_KOREAN: Final = (
-    'from minikafka.tutorials.workshop import use_language\n\nuse_language("ko")\n\n'
-)
+SVG: Final = "image/svg+xml"
 WORKSHOP_CALL: Final = re.compile(r"^(begin|check|finish)_chapter\(", re.MULTILINE)
 
 
@@ -48,9 +45,11 @@ def translated(path: Path) -> Notebook:
         raise OutdatedTranslation(f"{path.name} has {len(texts)} text cells, not {len(cells)}")
     for cell, text in zip(cells, texts, strict=True):
         cell["source"] = text.strip()
-    code = [cell for cell in notebook.cells if cell.cell_type == "code"]
-    code[0]["source"] = code[0].source.replace(END_OF_IMPORTS, END_OF_IMPORTS + USE_KOREAN)
-    for cell in code:
+    choose_korean(notebook)
+    for cell in (each for each in notebook.cells if each.cell_type == "code"):
+        for data in (each.get("data", {}) for each in cell.outputs):
+            if SVG in data:
+                data[SVG] = language.translated_svg(data[SVG], "ko")
         if WORKSHOP_CALL.search(cell.source):
             translate_output(cell)
     return notebook

@@ -27,11 +27,13 @@ import time
 from pathlib import Path
 from typing import Any, Final
 
+import click
 import jupytext
 import nbformat
 from traitlets.config import Config
 
 from minikafka.testing.directories import new_directory
+from minikafka.tutorials.language import translated
 from minikafka.tutorials.workshop import file_of, finished
 
 Notebook = Any
@@ -45,7 +47,16 @@ GOAL_S: Final = 25.0
 CELL_TIMEOUT_S: Final = 120
 SOLUTION: Final = re.compile(r"<details>.*?</details>", re.DOTALL)
 PROGRAM: Final = re.compile(r"```python\n(.*?)```", re.DOTALL)
-UNFINISHED: Final = "Not yet: "
+UNFINISHED: Final = ("Not yet: ", translated("Not yet: ", "ko"))
+RIGHT: Final = {"Right.", translated("Right.", "ko")}
+ALSO_IN_KOREAN: Final = ("16",)
+"""The chapters that run once more in Korean. The code differs only in the first cell."""
+RUN_FIRST: Final = "# Run this cell first: it sets up the chapter."
+RUN_FIRST_IN_KOREAN: Final = "# 이 셀을 먼저 실행하세요. 이 장에 필요한 것을 준비합니다."
+END_OF_IMPORTS: Final = " from None\n\n"
+USE_KOREAN: Final = (
+    'from minikafka.tutorials.workshop import use_language\n\nuse_language("ko")\n\n'
+)
 WRONG_RESULT: Final = re.compile(
     r"(lost|duplicate[sd]|not delivered)'?: +[1-9]|(is gone|in order): +False"
     r"|queued: .* [1-9]\d* lost|stays as it is, because"
@@ -75,8 +86,16 @@ def read(source: Path) -> Notebook:
     )
     for number, cell in enumerate(notebook.cells, 1):
         cell["id"] = f"{source.stem[:2]}-{number:02}"
-        cell["metadata"] = {}
+        is_folded = cell.source.startswith(RUN_FIRST)  # JupyterLab then shows only this line.
+        cell["metadata"] = {"jupyter": {"source_hidden": True}} if is_folded else {}
     return notebook
+
+
+def choose_korean(notebook: Notebook) -> None:
+    """Change the first code cell into that of the Korean chapter."""
+    cell = next(each for each in notebook.cells if each.cell_type == "code")
+    source = cell.source.replace(RUN_FIRST, RUN_FIRST_IN_KOREAN)
+    cell["source"] = source.replace(END_OF_IMPORTS, END_OF_IMPORTS + USE_KOREAN)
 
 
 def cells_of(notebook: Notebook) -> list[tuple[str, str]]:
@@ -129,10 +148,10 @@ def check_output(cell: Cell, *, is_solution: bool) -> None:
             raise BadOutput(f"stderr of {where}")
         if WRONG_RESULT.search(output.get("text", "")):
             raise BadOutput(f"wrong result of {where}")
-        printed = output.get("text", "").splitlines()
+        printed = click.unstyle(output.get("text", "")).splitlines()
         if is_solution and any(line.startswith(UNFINISHED) for line in printed):
             raise BadOutput(f"rejected solution, {where}")
-        if not is_solution and "Right." in printed and not cell.id.endswith("-later"):
+        if not is_solution and RIGHT & {*printed} and not cell.id.endswith("-later"):
             raise BadOutput(f"accepted without a solution, {where}")
 
 
@@ -192,7 +211,7 @@ def run(
 
 def stored(outputs: list[Any]) -> list[Any]:
     """Return the outputs of a cell that are of use to a reader who has not run it."""
-    if any(output.get("text", "").startswith(UNFINISHED) for output in outputs):
+    if any(click.unstyle(output.get("text", "")).startswith(UNFINISHED) for output in outputs):
         return []
     return [output for output in map(tidied, outputs) if output.get("text") != ""]
 
@@ -216,6 +235,7 @@ def is_current(notebook: Notebook, path: Path) -> bool:
 def make(
     source: Path,
     *,
+    in_korean: bool,
     write: bool,
     pause_s: float,
     twice: bool,
@@ -230,6 +250,9 @@ def make(
     from nbclient.exceptions import CellExecutionError, DeadKernelError
 
     path, notebook, began = source.with_suffix(".ipynb"), read(source), time.monotonic()
+    name = f"ko/{source.stem}" if in_korean else source.stem
+    if in_korean:
+        choose_korean(notebook)
     try:
         run(
             notebook,
@@ -246,17 +269,17 @@ def make(
         BadOutput,
         AssertionError,  # Raised by nbclient, too.
     ) as error:
-        print(f"{source.stem}: FAILED\n{error!r}\n{error}", flush=True)
+        print(f"{name}: FAILED\n{error!r}\n{error}", flush=True)
         return False
     took_s = time.monotonic() - began
     remark = ""
-    if not (pause_s or twice or is_finished or interrupt):
+    if not (in_korean or pause_s or twice or is_finished or interrupt):
         if took_s > GOAL_S and not again:
             remark = f", which is more than {GOAL_S:.0f}"
         if write or not is_current(notebook, path):
             nbformat.write(notebook, path)
             remark += f"; wrote {path.name}"
-    print(f"{source.stem}: {took_s:.1f} s{remark}", flush=True)
+    print(f"{name}: {took_s:.1f} s{remark}", flush=True)
     return True
 
 
@@ -278,6 +301,7 @@ def main() -> int:
     results = [
         make(
             source,
+            in_korean=in_korean,
             write=options.write,
             pause_s=options.pause,
             twice=options.twice,
@@ -286,6 +310,8 @@ def main() -> int:
             interrupt=options.interrupt,
         )
         for source in chosen
+        for in_korean in (False, True)
+        if not in_korean or source.stem[:2] in ALSO_IN_KOREAN
     ]
     print(f"{sum(results)} passed, {len(results) - sum(results)} failed")
     return 0 if all(results) and results else 1

@@ -9,7 +9,7 @@ import nbformat
 import pytest
 
 from minikafka.tutorials import workshop
-from minikafka.tutorials.language import korean_sentences, translated
+from minikafka.tutorials.language import SVG_TEXT, korean_sentences, translated, translated_svg
 
 from ..support.documents import LINK, leads_somewhere
 from . import korean, notebooks
@@ -64,7 +64,7 @@ def test_links_lead_somewhere(path: Path):
 
 
 def test_the_first_cell_chooses_korean(path: Path):
-    assert korean.USE_KOREAN in korean.translated(path).cells[1].source
+    assert notebooks.USE_KOREAN in korean.translated(path).cells[1].source
 
 
 def test_each_sentence_of_the_checks_is_translated_with_its_values():
@@ -99,3 +99,13 @@ def test_the_glossary_has_the_terms_of_the_english_one():
         for name in ("glossary.md", "glossary.ko.md")
     )
     assert [term for term in english if not any(term in each for each in ours)] == []
+
+
+def test_the_labels_of_figures_are_translated(path: Path):
+    outputs = [each for cell in korean.translated(path).cells for each in cell.get("outputs", [])]
+    figures = [each.get("data", {}).get(korean.SVG, "") for each in outputs]
+    opening = f"figures/{path.stem[:2]}.svg"
+    figures.append((path.parent / opening).read_text())
+    assert figures[-1] == translated_svg((notebooks.TUTORIALS / opening).read_text(), "ko")
+    labels = SVG_TEXT.findall("".join(figures))
+    assert [each for each in labels if re.search("[a-z]{2} [a-z]{2}", each)] == []

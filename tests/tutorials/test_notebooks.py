@@ -57,7 +57,16 @@ def test_no_stored_output_has_a_path_of_the_machine_that_made_it(source: Path):
 
 @pytest.mark.parametrize("source", CHAPTERS[2:], ids=lambda path: path.stem)
 def test_a_chapter_begins_with_what_works_at_its_end(source: Path):
-    assert prose(source).split("\n\n")[1].startswith("**At the end of this chapter,**")
+    assert prose(source).split("\n\n")[3].startswith("**At the end of this chapter,**")
+
+
+def test_a_chapter_opens_with_its_question_and_its_picture(source: Path):
+    for folder in (source.parent, source.parent / "ko"):
+        opening, set_up, *_ = read_notebook(folder / f"{source.stem}.ipynb", 4).cells
+        _, question, picture, *_ = opening.source.split("\n\n")
+        assert question.endswith("?**")
+        assert (folder / re.fullmatch(r"!\[.+\]\((.+)\)", picture)[1]).is_file()
+        assert set_up.metadata.jupyter.source_hidden
 
 
 def test_there_is_a_picture(source: Path):
@@ -115,6 +124,12 @@ def lines_of(text: str) -> list[str]:
 def is_part(piece: list[str], whole: list[str]) -> bool:
     """Whether the lines are in the text, one after the other."""
     return any(whole[at : at + len(piece)] == piece for at in range(len(whole)))
+
+
+@pytest.mark.parametrize("source", BUILDING, ids=lambda path: path.stem)
+def test_run_all_stops_before_the_first_cell_that_needs_the_readers_code(source: Path):
+    code = "".join(each.source for each in notebooks.read(source).cells if each.cell_type == "code")
+    assert "must_pass=" in re.split(r"MyBroker\(|load_my_broker\(", code)[0]
 
 
 @pytest.mark.parametrize("source", BUILDING, ids=lambda path: path.stem)

@@ -85,6 +85,7 @@ def test_a_linked_source_has_a_page_with_its_definitions(tmp_path: Path) -> None
         ("", "plt.subplots()\nprint(1)", ""),
         ("", "draw(1)\nwith a:\n    b()", "draw(2)"),
         ("import a", "", ""),
+        ("try:\n    import a\n    set_up_kernel()\nexcept ImportError:\n    pass", "b = 1", ""),
     ],
 )
 def test_imports_and_plotting_code_are_split_off(parts: tuple[str, str, str]) -> None:

@@ -150,6 +150,8 @@ WRONG: dict[str, list[Any]] = {
     ],
     "13.2": [0, 4, 7],
     "13.3": flipped(True, True, False, True),
+    "16.1": [0, 40, 100],
+    "16.2": [1, 2, 7],
 }
 
 COUPON = "send({{**PEARS, 'coupon': {}}}, schema_with(ITEM, CENTS, dict(name='coupon', {})))".format
