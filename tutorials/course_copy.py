@@ -1,22 +1,30 @@
-"""Copies the notebooks and the demos into a reader's folder, for `minikafka tutorial copy`.
+"""Copies the course into a reader's folder, for `minikafka tutorial copy`.
 
-A copy has no output, so that readers see only their own results. The documentation is not
-installed with the package, so a link to it becomes the name of its file in the repository.
+    00_use_it.ipynb, ...   the chapters and pages of one language, with their figures/
+    demos/                 small programs
+    manual/                the glossary, and the other pages of docs/, to which the chapters link
+
+A copy has no output, so that readers see only their own results. Its links lead to the copied
+files. A link to another file, such as one from the manual to the source code, becomes plain text.
 """
 
 import json
 import os
+import posixpath
 import re
-from collections.abc import Collection
+from collections.abc import Mapping
+from functools import cache
 from pathlib import Path
 from typing import Final
 
 from ..hosting.installation import is_installed
 from ..registry.formats.parsing import PACKAGES as REGISTRY_PACKAGES
 
-LANGUAGES: Final = {"en": Path(__file__).parent, "ko": Path(__file__).parent / "ko"}
-DEMOS: Final = Path(__file__).parent / "demos"
-PAGES: Final = ("choosing_values.md", "interview_questions.md")
+COURSE: Final = Path(os.path.abspath(__file__)).parent
+LANGUAGES: Final = {"en": COURSE, "ko": COURSE / "ko"}
+DEMOS: Final = COURSE / "demos"
+MANUAL: Final = COURSE.parent / "docs"
+PAGES: Final = ("README.md", "choosing_values.md", "interview_questions.md")
 PACKAGES: Final = {
     "jupyterlab": "jupyterlab",
     "matplotlib": "matplotlib",
@@ -30,7 +38,13 @@ PACKAGES: Final = {
     **{module: package for package, module in REGISTRY_PACKAGES.items()},
 }
 """The modules that the notebooks need, and their packages."""
-LINK: Final = re.compile(r"\[([^\[\]]+)\]\((?!https?:)([^)#\s]+)[^)\s]*\)")
+LINK: Final = re.compile(
+    r"^```(?s:.*?)^```|`[^`\n]+`"  # Code may look like a link.
+    r"|(?P<mark>!?)\[(?P<words>[^\[\]]+)\]\((?!https?:)(?P<path>[^)#\s]*)#?(?P<anchor>[^)\s]*)\)",
+    re.MULTILINE,
+)
+OTHER_LANGUAGE: Final = re.compile(r"^\[(English|한국어)\]\(\S+\)\n\n", re.MULTILINE)
+HEADING: Final = re.compile(r"^#+ (.+)$", re.MULTILINE)
 
 
 def copy_course(directory: Path, language: str) -> tuple[list[str], list[str]]:
@@ -38,17 +52,17 @@ def copy_course(directory: Path, language: str) -> tuple[list[str], list[str]]:
 
     Raises OSError.
     """
-    texts = _chapters(language) | _demos()
-    kept = [name for name in texts if os.path.lexists(directory / name)]
-    written = [name for name in texts if name not in kept]
-    for name in written:
+    names = _names(language)
+    kept = [name for name in names.values() if os.path.lexists(directory / name)]
+    written = {file: name for file, name in names.items() if name not in kept}
+    for file, name in written.items():
         (directory / name).parent.mkdir(parents=True, exist_ok=True)
         try:
-            (directory / name).write_text(texts[name], encoding="utf-8")
+            (directory / name).write_bytes(_content(file, names))
         except OSError:
             (directory / name).unlink(missing_ok=True)  # The next attempt would keep a part.
             raise
-    return written, kept
+    return [*written.values()], kept
 
 
 def missing_packages() -> list[str]:
@@ -56,29 +70,36 @@ def missing_packages() -> list[str]:
     return [package for module, package in PACKAGES.items() if not is_installed(module)]
 
 
-def _chapters(language: str) -> dict[str, str]:
-    """Return the text of each notebook and page, by its name in the copy."""
-    folder = LANGUAGES[language]
-    names = [*sorted(path.name for path in folder.glob("[0-9]*.ipynb")), *PAGES]
-    texts: dict[str, str] = {}
-    for name in names:
-        convert = _notebook if name.endswith(".ipynb") else _with_local_links
-        texts[name] = convert((folder / name).read_text(encoding="utf-8"), names)
-    return texts
+def _names(language: str) -> dict[Path, str]:
+    """Return the files to copy, each with its path in the copy."""
+    parts = (
+        (LANGUAGES[language], "", ("[0-9]*.ipynb", "figures/*.svg", *PAGES)),
+        (COURSE, "", ("small_broker.py",)),
+        (DEMOS, "demos/", ("*.md", "**/*.py")),
+        (MANUAL, "manual/", ("**/*.md", "**/*.png")),
+    )
+    return {
+        file: prefix + file.relative_to(folder).as_posix()
+        for folder, prefix, patterns in parts
+        for pattern in patterns
+        for file in sorted(folder.glob(pattern))
+    }
 
 
-def _demos() -> dict[str, str]:
-    """Return the text of each file of the demos, by its path in the copy."""
-    names = [path.name for path in DEMOS.iterdir()]
-    texts: dict[str, str] = {}
-    for path in sorted([*DEMOS.glob("*.md"), *DEMOS.rglob("*.py")]):
-        text = path.read_text(encoding="utf-8").replace("tutorials/demos/", "demos/")
-        name = path.relative_to(DEMOS.parent).as_posix()
-        texts[name] = _with_local_links(text, names) if path.suffix == ".md" else text
-    return texts
+def _content(file: Path, names: Mapping[Path, str]) -> bytes:
+    if file.suffix in (".png", ".svg"):
+        return file.read_bytes()
+    text = file.read_text(encoding="utf-8")
+    if file.suffix == ".ipynb":
+        return _notebook(text, file, names).encode()
+    if names[file] in PAGES:
+        text = OTHER_LANGUAGE.sub("", text)
+    if DEMOS in file.parents:
+        text = text.replace("tutorials/demos/", "demos/")
+    return (_with_local_links(text, file, names) if file.suffix == ".md" else text).encode()
 
 
-def _notebook(text: str, names: Collection[str]) -> str:
+def _notebook(text: str, file: Path, names: Mapping[Path, str]) -> str:
     notebook = json.loads(text)
     for cell in notebook["cells"]:
         if cell["cell_type"] == "code":
@@ -86,20 +107,40 @@ def _notebook(text: str, names: Collection[str]) -> str:
         else:
             # The sources mark quoted code as `py`, a name that JupyterLab does not highlight.
             source = "".join(cell["source"]).replace("```py\n", "```python\n")
-            cell["source"] = _with_local_links(source, names)
+            cell["source"] = _with_local_links(source, file, names)
     return json.dumps(notebook, ensure_ascii=False, indent=1) + "\n"
 
 
-def _with_local_links(text: str, names: Collection[str]) -> str:
-    """Return Markdown whose only links to files are those to `names`."""
+def _with_local_links(text: str, file: Path, names: Mapping[Path, str]) -> str:
+    """Return Markdown from `file`, with links for its place in the copy."""
 
     def replaced(link: re.Match[str]) -> str:
-        words, target = link.groups()
-        if target in names:
+        mark, words, path, anchor = link.groups()
+        if words is None:
             return link[0]
-        _, is_document, page = target.partition("../docs/")
-        if page.startswith("glossary.") and words not in ("glossary", "용어집"):
-            return f"**{words}**"  # The chapter defines the term at this place.
-        return f"{words} (`docs/{page}`)" if is_document else words
+        target = Path(os.path.normpath(file.parent / path)) if path else file
+        name = names.get(target)
+        if name is None and DEMOS in target.parents and target.is_dir():
+            name = target.relative_to(COURSE).as_posix()
+        elif name is None and target.parent in LANGUAGES.values() and target.name in names.values():
+            name, anchor = target.name, ""  # The copy has this chapter in the other language.
+        if name is None:
+            return words
+        path = path and posixpath.relpath(f"/{name}", posixpath.dirname(f"/{names[file]}"))
+        anchor = anchor and "#" + _jupyter_anchors(target).get(anchor, anchor)
+        return f"{mark}[{words}]({path}{anchor})"
 
     return LINK.sub(replaced, text)
+
+
+@cache
+def _jupyter_anchors(file: Path) -> dict[str, str]:
+    """Map GitHub's anchor of each heading to JupyterLab's, which keeps capitals and punctuation."""
+    text = file.read_text(encoding="utf-8")
+    if file.suffix == ".ipynb":
+        text = "\n".join("".join(cell["source"]) for cell in json.loads(text)["cells"])
+    anchors = (title.replace("`", "").replace(" ", "-") for title in HEADING.findall(text))
+    return {
+        re.sub(r"[^\w-]", "", each.lower()): each.replace("(", "%28").replace(")", "%29")
+        for each in anchors
+    }

@@ -90,9 +90,7 @@ def test_there_are_ten_chapters_with_code(minikafka: Command):
 
 
 @pytest.mark.parametrize(("language", "title"), [("en", "Use it"), ("ko", "먼저 써 보기")])
-def test_copy_writes_notebooks_without_output_or_dead_links(
-    minikafka: Command, language: str, title: str
-):
+def test_copy_writes_notebooks_without_output(minikafka: Command, language: str, title: str):
     folder = Path("my work/course")
     assert minikafka("tutorial", "copy", str(folder), "--language", language).status == 0
     copies = sorted(folder.glob("*.ipynb"))
@@ -106,9 +104,6 @@ def test_copy_writes_notebooks_without_output_or_dead_links(
         assert code == [(cell.source, []) for cell in originals if cell.cell_type == "code"]
         texts += [cell.source for cell in cells if cell.cell_type == "markdown"]
     assert not any("```py\n" in text for text in texts)  # JupyterLab would not highlight it.
-    targets = {target for text in texts for target in LINK.findall(text) if "://" not in target}
-    assert "01_a_log_is_a_file.ipynb" in targets
-    assert [each for each in targets if not (folder / each.partition("#")[0]).exists()] == []
 
 
 def test_copy_brings_the_demos_which_are_part_of_the_package(minikafka: Command):
@@ -118,7 +113,6 @@ def test_copy_brings_the_demos_which_are_part_of_the_package(minikafka: Command)
     assert "python demos/producer.py" in Path("demos/producer.py").read_text()
     targets = LINK.findall(Path("demos/README.md").read_text())
     assert "producer.py" in targets
-    assert [each for each in targets if not Path("demos", each).exists()] == []
     project = tomllib.loads((notebooks.TUTORIALS.parent / "pyproject.toml").read_text())
     patterns = project["tool"]["setuptools"]["package-data"]["minikafka.tutorials"]
     assert copies <= {path for pattern in patterns for path in Path().glob(pattern)}

@@ -139,6 +139,8 @@ def check_tutorials() -> None:
     for language in ("en", "ko"):
         run(MINIKAFKA, "tutorial", "copy", language, "--language", language)
         assert Path(language, "00_use_it.ipynb").is_file()
+        assert Path(language, "figures/00.svg").is_file()
+        assert Path(language, "manual/glossary.ko.md").is_file()
         assert any(Path(language, "demos").glob("*.py"))
     run(MINIKAFKA, "tutorial", "start", "4")
     run(MINIKAFKA, "tutorial", "check", "4", "my_broker.py")
