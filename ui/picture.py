@@ -87,7 +87,7 @@ class PictureReader:
         cluster = await self._reader.fresh()
         partitions, position = selection.partitions_in(cluster)
         topics = cluster.topics
-        rows = [
+        rows: list[Fields] = [
             _partition_row(each)
             | {"topic_id": id_of(topics[each.topic]), "is_internal": is_hidden(topics[each.topic])}
             for each in partitions

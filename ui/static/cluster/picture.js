@@ -9,15 +9,13 @@ import { Polled } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
 import { canControl } from "../views/nodes.js";
-import { groupChanges, partitionChanges } from "./changes.js";
+import { Changes } from "./changes.js";
 import { consumers } from "./consumers.js";
 import { Experiments } from "./experiments.js";
 import { Producers, keyMark } from "./producers.js";
 import { countRows, legend, nodeBox } from "./replicas.js";
 import { Selection } from "./selection.js";
 import { drawWires, measureWires, partitionName } from "./wires.js";
-
-const MAX_CHANGES = 6;
 
 /** A part of a view, with the same methods; see `App`. */
 export class ClusterPicture {
@@ -27,20 +25,22 @@ export class ClusterPicture {
   #producers;
   #experiments;
   #wires = [];
-  /** The latest changes, newest first, each as { id, text }. */
-  #changes = [];
+  #changes = new Changes();
 
   constructor(app) {
     this.#app = app;
-    this.#selection = new Selection(app, (previous) => {
+    this.#selection = new Selection(app, () => {
       this.#producers.notice(this.#selection.partitions);
-      this.#announce(partitionChanges(previous?.partitions ?? [], this.#selection.partitions));
+      this.#changes.noticePartitions(this.#selection.partitions);
+      app.redraw();
     });
-    this.#groups = new Polled((previous) => {
-      this.#announce(groupChanges(previous?.groups ?? [], this.#groups.value?.groups ?? []));
+    this.#groups = new Polled(() => {
+      this.#changes.noticeGroups(this.#groups.value?.groups ?? []);
+      app.redraw();
     });
     this.#producers = new Producers(({ topic, partition, offset, key }) => {
-      this.#announce([["change.write", partitionName(topic, partition), offset, key]]);
+      this.#changes.add("change.write", partitionName(topic, partition), offset, key);
+      app.redraw();
       this.load();
     });
     this.#experiments = new Experiments(app, this.#selection, this.#producers);
@@ -75,14 +75,8 @@ export class ClusterPicture {
           consumers(this.#groups, partitions),
           drawWires(this.#wires))),
         legend(cluster, [keyMark("a"), "own"], [h("span", { class: "lag late" }, t("cluster.lag", 2)), "lag"])),
-      h("div", { class: "changes", role: "log" }, this.#changes.map(({ id, text }) => h("p", { key: id }, t(...text)))),
+      this.#changes.render(),
       h("p", { class: "quiet small" }, t(cluster.is_minikafka === false ? "cluster.noSegments" : "cluster.retention")));
-  }
-
-  #announce(texts) {
-    for (const text of texts) this.#changes.unshift({ id: (this.#changes[0]?.id ?? 0) + 1, text });
-    this.#changes.splice(MAX_CHANGES);
-    this.#app.redraw();
   }
 
   /** Draw the arrows again if their boxes have moved. Arrows take no room, so this ends after one round. */

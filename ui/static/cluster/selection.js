@@ -11,7 +11,7 @@ export class Selection {
   #answer;
   #choice;
 
-  /** `onChange` gets the previous answer whenever there is a new one. */
+  /** `onChange` runs whenever there is a new answer. */
   constructor(app, onChange, node = "") {
     this.#app = app;
     this.#answer = new Polled(onChange);
