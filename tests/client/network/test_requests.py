@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -86,6 +87,7 @@ class SlowNetwork:
     def __init__(self, version: int) -> None:
         self.version, self.time_ms = version, 0
         self.limits_ms: list[int] = []
+        self.loop, self.retry_log = asyncio.get_running_loop(), Mock()
 
     def watch(self, *_):
         return contextlib.nullcontext()
