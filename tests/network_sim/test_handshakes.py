@@ -9,9 +9,10 @@ import pytest
 
 from minikafka import AdminClient, KafkaTimeout, NewTopic, Producer
 from minikafka.broker.metrics.other_leaders import OtherLeaders
-from minikafka.client.network.channel import NetworkSettings
+from minikafka.client.network.channel import Channel, NetworkSettings
 from minikafka.client.network.control_plane import ControlLink
 from minikafka.client.network.network import Network
+from minikafka.client.network.reaching import reach_cluster
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.transport.connection import Connection
 from minikafka.transport.connector import Connector
@@ -126,3 +127,30 @@ async def test_brokers_that_share_an_address_are_not_checked(world):
     network = await started_network(world)
     network.metadata.brokers[2] = replace(network.metadata.brokers[2], host="node-3")
     assert (await network.connection(2, 1000)).host == "node-3"
+
+
+@played
+async def test_administration_works_through_forwarded_ports_that_are_mixed_up(world):
+    others = {"node-1": "node-2", "node-2": "node-3", "node-3": "node-1"}
+    open_channel = Channel.open
+
+    def forward(channel, host, *arguments, **options):
+        return open_channel(channel, others[host], *arguments, **options)
+
+    with patch.object(Channel, "open", forward):
+        await create_orders([1])
+        with pytest.raises(KafkaTimeout, match="is not broker 1 of cluster"):
+            await reach_cluster("node-1:9092", Connector())
+
+
+@played
+async def test_a_client_finds_an_empty_cluster_at_the_same_addresses(world):
+    network = await started_network(world)
+    await network.connection(2, 1000)
+    former_id = network.metadata.cluster_id
+    for machine in world.machines:
+        machine.kill()
+        machine.replace_disk()
+    await world.heal()
+    response = await network.request(*METADATA, 5000, node_id=2)
+    assert response.cluster_id == network.metadata.cluster_id != former_id
