@@ -45,8 +45,9 @@ from ...protocol.crc32c import crc32c
 from ...protocol.errors import ErrorCode
 from ...protocol.schema import schema_of
 from ...transport.addresses import format_address
-from ...transport.connection import Connection
+from ...transport.connection import BrokerIdentity, Connection
 from ...transport.connector import Connector
+from ...transport.errors import WrongBroker
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
@@ -311,7 +312,7 @@ async def broker_findings(bootstrap: Bootstrap, is_expected: bool) -> list[Findi
     findings: list[Finding] = []
     for host, port in parse_servers(bootstrap.servers):
         findings += await _broker(bootstrap.connector, host, port, is_expected)
-    if any(each.check == "advertised" and each.status is Status.OK for each in findings):
+    if any(each.check == "advertised" and each.status is not Status.BAD for each in findings):
         findings += await _cluster(bootstrap) + await _between_nodes(bootstrap)
         findings += await _different_clusters(bootstrap)
     return findings
@@ -437,10 +438,18 @@ async def _advertised(connector: Connector, connection: Connection) -> list[Find
     if not response.brokers:
         return [bad(check, f"{connection.address} returns an empty list of brokers")]
     findings: list[Finding] = []
+    cluster_id = response.cluster_id if connection.can_check_identity else None
     for broker in response.brokers:
         address = f"{broker.host}:{broker.port}"
+        expected = BrokerIdentity(cluster_id, broker.node_id) if cluster_id else None
         try:
-            reached = await connector.connect(broker.host, broker.port, timeout_ms=TIMEOUT_MS)
+            reached = await connector.connect(
+                broker.host, broker.port, timeout_ms=TIMEOUT_MS, expected=expected
+            )
+        except WrongBroker as error:
+            remedy = "check --advertise, host names and forwarded ports"
+            findings.append(warn(check, f"{error}; {remedy}"))
+            continue
         except AuthenticationFailed as error:
             findings.append(bad("security", f"broker {broker.node_id}: {error}"))
             continue

@@ -57,6 +57,16 @@ def test_an_unreachable_advertised_address_is_bad(
     assert "--advertise" in sentence
 
 
+def test_an_advertised_address_of_another_broker_gets_a_warning(
+    minikafka: Command, shared_broker: Broker
+) -> None:
+    with Broker("--advertise", shared_broker.bootstrap_servers) as node:
+        outcome = minikafka("doctor", "-o", "json", "-b", node.bootstrap_servers)
+    status, sentence = findings_of(outcome)["advertised"]
+    assert (outcome.status, status) == (0, "warn")
+    assert f"{shared_broker.bootstrap_servers} is not broker 1 of cluster" in sentence
+
+
 def test_addresses_of_different_clusters_get_a_warning(
     minikafka: Command, shared_broker: Broker
 ) -> None:
