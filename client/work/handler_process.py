@@ -167,7 +167,7 @@ class HandlerProcess:
         try:
             if self._abandoned.is_set():  # while the record was being sent
                 self._kill()
-            if not connection.poll(timeout_s):
+            if timeout_s is not None and not connection.poll(timeout_s):  # `poll` is slow.
                 raise self.lifespan.outcome_of(self._time_out(timeout_s), began_s)
             response = cast("CallResult", connection.recv())
         except (EOFError, OSError):
