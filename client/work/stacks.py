@@ -37,9 +37,10 @@ def stack_in_child() -> str:
 
 def _stacks() -> dict[int | None, list[FrameType]]:
     """Return the frames of each thread, the outermost first."""
+    current = sys._current_frames()  # pyright: ignore[reportPrivateUsage]
     return {
         thread_id: [frame for frame, _ in traceback.walk_stack(innermost)][::-1]
-        for thread_id, innermost in sys._current_frames().items()  # pyright: ignore[reportPrivateUsage]
+        for thread_id, innermost in current.items()
     }
 
 

@@ -99,7 +99,8 @@ async def page(
 
 
 def _has_children(worker: Worker) -> bool:
-    return isinstance(worker._work_settings.concurrency, Processes)  # pyright: ignore[reportPrivateUsage]
+    settings = worker._work_settings  # pyright: ignore[reportPrivateUsage]
+    return isinstance(settings.concurrency, Processes)
 
 
 def _liveness(workers: Mapping[str, Worker]) -> Response:

@@ -5,7 +5,12 @@ from pathlib import Path
 
 from minikafka.tasks import Queue
 
-replaced = Queue("replaced", partitions=1, lifespan=lambda: Path(os.environ["DATABASE"]).open())  # noqa: SIM115
+
+def open_database():
+    return Path(os.environ["DATABASE"]).open()
+
+
+replaced = Queue("replaced", partitions=1, lifespan=open_database)
 
 
 @replaced.task(max_attempts=1)
