@@ -101,3 +101,9 @@ async def test_with_followers_only_a_flush_that_moves_the_end_is_awaited(
     await until(lambda: answer.done() or parts.replicas.count_waiting(partition))
     files.may_flush.set()
     assert await answer == end
+
+
+async def test_a_record_that_was_truncated_is_not_awaited(node):
+    await node.produce("orders", batch_of(b"a"), acks=1)
+    node.partition("orders").log.truncate_to(0)
+    assert await offset(node, LATEST) == 0

@@ -168,3 +168,16 @@ def test_a_static_member_gets_the_partitions_that_were_added_during_its_restart(
         assert (after.group_metadata().generation > generation) == bool(added)
 
     SimulatedGroup(kind).run(story)
+
+
+def test_a_pattern_dates_its_metadata_by_the_request(kind):
+    async def story(group):
+        group.subscription = SUBSCRIPTIONS["pattern"]
+        member = await first_member(group, metadata_max_age_ms=20_000)
+        await asyncio.sleep(1)
+        await group.create_topic()
+        await asyncio.sleep(1)
+        member.consumer._running._update_topics()  # As after any change of a connection.
+        await group.check_all_processed()
+
+    SimulatedGroup(kind).run(story)

@@ -211,3 +211,14 @@ async def test_a_reset_by_duration_finds_its_first_record_or_the_end(
         assert await consumer.position(T0) == expected
     times = [each.topics[0].partitions[0].timestamp for each in scripted.requests_of(LIST_OFFSETS)]
     assert times == [LATEST, 6_400_000]
+
+
+async def test_a_new_group_warns_of_a_partition_that_had_no_leader_at_its_start(
+    scripted, cluster, group, monkeypatch, caplog
+):
+    monkeypatch.setattr("minikafka.client.consume.positions.LEADER_WAIT_MS", 200)
+    cluster.leaders = {0: 1, 1: -1}
+    async with assigned(scripted, T0, T1, auto_offset_reset="latest") as consumer:
+        cluster.leaders = {0: 1, 1: 1}
+        await consumer.position(T1)
+    assert "t-1 when it started, so it skips" in caplog.text

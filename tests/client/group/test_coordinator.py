@@ -166,3 +166,15 @@ async def test_a_silent_coordinator_does_not_use_up_the_timeout():
         old.handlers[FIND_COORDINATOR] = new.handlers[FIND_COORDINATOR] = coordinated_by(1, 2)
         async with coordinator_at(old.port, request_timeout_ms=500) as coordinator:
             assert (await ask(coordinator)).error_code == 0
+
+
+async def test_a_coordinator_can_be_unreachable_while_the_client_is_connected(
+    scripted, monkeypatch
+):
+    async with network_at(scripted.port) as network:
+        coordinator = Coordinator(network, "g")
+        await ask(coordinator)
+        assert not coordinator.is_unreachable
+        monkeypatch.setattr(network, "connection_error", {1: KafkaError("refused")}.get)
+        assert network.is_connected
+        assert coordinator.is_unreachable
