@@ -376,16 +376,14 @@ class Positions:
         start = choose_start(facts)
         is_gone = facts.is_recreated and self._network.metadata.partition(*state.name) is None
         if is_gone and self._coordinator is None:
-            state.set_position(
-                0
-            )  # The new topic has fewer partitions, so there is no leader to ask.
+            # The new topic has fewer partitions, so there is no leader to ask.
+            state.set_position(0)
         elif start is None:
             self.reset(state)
         elif isinstance(start, int):
             state.reset(start)
-        elif (
-            start is facts.noted_end
-        ):  # It is from the leader, so it needs no check for truncation.
+        elif start is facts.noted_end:
+            # It is from the leader, so it needs no check for truncation.
             state.set_position(start.offset, start.leader_epoch, start.leader_epoch)
         else:
             state.set_position(start.offset, start.leader_epoch)

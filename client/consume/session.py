@@ -563,11 +563,13 @@ class GroupSession:
         """Commit before giving up partitions; `is_finished` if their records are all processed."""
         if is_finished:
             await self._starts.wait_for_starts(names)
-        await self.commits.commit_quietly(
-            self._timeout_ms,
-            self._starts.may_be_set_back(names) if self._driver else [],
-            with_positions=is_finished and self._settings.auto_commit_interval_ms is not None,
-        )
+        is_automatic = self._settings.auto_commit_interval_ms is not None
+        repeated = self._starts.may_be_set_back(names) if self._driver else []
+        if is_automatic:
+            # Where the position has moved on, a transaction may have committed a later offset.
+            repeated = [each for each in repeated if each.position == each.committed]
+        with_positions = is_finished and is_automatic
+        await self.commits.commit_quietly(self._timeout_ms, repeated, with_positions=with_positions)
 
     async def _wait_for_change(
         self, changing: "asyncio.Task[None]", deadline_ms: int | None

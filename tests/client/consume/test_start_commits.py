@@ -369,11 +369,18 @@ async def test_close_repeats_a_commit_without_a_lookup(scripted, group, is_finis
     async with member_at(scripted, **AUTOMATIC) as consumer:
         await read_new_record(group, consumer)
         await consumer.commit()
-        await read_new_record(group, consumer)
         lookups = len(scripted.requests_of(OFFSET_FETCH))
         await consumer._stop(commits=is_finished)
-    assert group.commits == [{T0: 10}, {T0: 11}, {T0: 12 if is_finished else 11}]
+    assert group.commits == [{T0: 10}, {T0: 11}, {T0: 11}]
     assert len(scripted.requests_of(OFFSET_FETCH)) == lookups
+
+
+async def test_a_failed_program_keeps_the_offset_of_its_transaction(scripted, group):
+    async with member_at(scripted, **AUTOMATIC) as consumer:
+        await read_new_record(group, consumer)
+        group.committed[T0] = 11
+        await consumer._stop(commits=False)
+    assert group.committed[T0] == 11
 
 
 async def test_a_rewind_is_kept_although_its_commit_seemed_to_fail(scripted, group):
