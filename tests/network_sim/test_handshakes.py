@@ -116,7 +116,12 @@ async def test_a_client_also_leaves_a_wrong_broker_that_cannot_check_its_identit
 async def test_a_client_with_sasl_leaves_the_former_address_of_a_broker(world):
     network = await started_network(world, SlowLogin(0))
     network.metadata.brokers[2] = replace(network.metadata.brokers[2], host="node-3")
-    assert (await network.connection(2, 1000)).host == "node-3"
+    former = await network.connection(2, 1000)
+    assert former.host == "node-3"
+    network.metadata.brokers[2] = replace(network.metadata.brokers[2], host="node-2")
+    waiting = former.submit(*METADATA, 1000)
+    network._leave_moved_brokers()
+    assert await waiting  # A request in flight is not interrupted.
     for _ in range(2):
         await network.refresh(5000)
     assert (await network.connection(2, 1000)).host == "node-2"

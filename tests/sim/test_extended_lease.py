@@ -151,6 +151,25 @@ def test_a_fetch_that_is_read_after_a_pause_extends_nothing():
     Scenario(3).play(story)
 
 
+def test_a_follower_that_is_only_proposed_for_the_isr_must_fetch_too():
+    """The controller may have accepted the proposal, and could then elect that follower."""
+
+    async def story(world):
+        leader, late = world.others(world.controller)
+        await create(world, leader, late, world.controller)
+        partition = replicas_of(leader).find("orders", 0)
+        late.pause()
+        await world.until(lambda: len(partition.isr) == 2)
+        replicas_of(leader).on_isr_proposal = lambda *_: None
+        late.resume()
+        await world.until(lambda: len(partition.in_sync.maximal_isr) == 3)
+        late.pause()
+        await lose_the_controller(world)
+        assert await produce(leader, acks=1) is REFUSED
+
+    Scenario(3).play(story)
+
+
 def test_a_minority_takes_no_records_although_it_has_all_replicas():
     async def story(world):
         leader, follower, *others = [*world.others(world.controller), world.controller]

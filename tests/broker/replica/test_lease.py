@@ -1,10 +1,11 @@
 """The rule by which followers extend a lease; tests/sim/test_extended_lease.py has clusters."""
 
 from math import inf
+from types import SimpleNamespace
 
 import pytest
 
-from minikafka.broker.replica.lease import extended_until_ms
+from minikafka.broker.replica.lease import extended_until_ms, shows_successor
 
 
 @pytest.mark.parametrize(
@@ -24,3 +25,13 @@ from minikafka.broker.replica.lease import extended_until_ms
 )
 def test_a_leader_needs_its_followers_and_a_majority(followers, voters, fetched_ms, end_ms):
     assert extended_until_ms(1, followers, voters, fetched_ms, 6000) == end_ms
+
+
+@pytest.mark.parametrize(
+    ("leader_id", "epoch", "is_replaced"), [(2, 6, True), (2, 4, False), (1, 6, False)]
+)
+def test_a_successor_is_another_leader_with_a_later_epoch(leader_id, epoch, is_replaced):
+    partition = SimpleNamespace(partition_index=0, leader_id=leader_id, leader_epoch=epoch)
+    topic = SimpleNamespace(topic_id=b"orders", partitions=[partition])
+    metadata = SimpleNamespace(brokers=[SimpleNamespace(node_id=1)], topics=[topic])
+    assert shows_successor(metadata, 1, {(b"orders", 0): 5}) == is_replaced

@@ -1,5 +1,6 @@
 """`minikafka doctor` with a working broker, and with each problem that it reports."""
 
+import asyncio
 import json
 import re
 import socket
@@ -15,6 +16,7 @@ from minikafka.cli.inspect import doctor
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 from minikafka.testing.cluster import Cluster
+from minikafka.transport.connector import PLAINTEXT
 
 from ...support.commands import Command, Outcome
 from ...support.waiting import block_until
@@ -57,13 +59,11 @@ def test_an_unreachable_advertised_address_is_bad(
     assert "--advertise" in sentence
 
 
-def test_an_advertised_address_of_another_broker_gets_a_warning(
-    minikafka: Command, shared_broker: Broker
-) -> None:
+def test_an_advertised_address_of_another_broker_gets_a_warning(shared_broker: Broker) -> None:
     with Broker("--advertise", shared_broker.bootstrap_servers) as node:
-        outcome = minikafka("doctor", "-o", "json", "-b", node.bootstrap_servers)
-    status, sentence = findings_of(outcome)["advertised"]
-    assert (outcome.status, status) == (0, "warn")
+        checking = doctor._broker(PLAINTEXT, "127.0.0.1", node.port, is_expected=True)
+        check, status, sentence = asyncio.run(checking)[-1]
+    assert (check, status) == ("advertised", "warn")
     assert f"{shared_broker.bootstrap_servers} is not broker 1 of cluster" in sentence
 
 
