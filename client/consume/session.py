@@ -161,6 +161,8 @@ class ConsumerSession:
         network.on_change.insert(0, self._update_topics)
         positions = self.fetcher.positions
         if self.group is None:
+            if positions.starts_at_end:
+                await self._wait_for_topics()  # A pattern has no partitions before that.
             await positions.find()
         elif positions.starts_at_end:
             await positions.note_ends(selection)

@@ -127,6 +127,14 @@ async def test_a_pattern_selects_new_topics(shared_broker, group_id):
         assert len(consumer.assignment()) == 4
 
 
+async def test_without_a_group_a_pattern_has_its_ends_when_start_returns(shared_broker):
+    await create(shared_broker, "matched-at-start")
+    consumer = consumer_of(shared_broker, group_id=None, auto_offset_reset="latest")
+    consumer.subscribe(pattern="matched-at-.*")
+    async with consumer:
+        assert len(consumer.positions()) == 2
+
+
 @pytest.mark.parametrize("group_id", [None, "growing"])
 async def test_added_partitions_are_read_from_the_beginning(shared_broker, group_id):
     name = f"growing-{group_id}"
