@@ -160,6 +160,8 @@ class HandlerProcess:
 
         The result is None unless `needs_results` is set. After NotStarted, call `prepare_next`.
         """
+        if self._child and self.lifespan.problem:  # The child may be too busy with it to refuse.
+            raise NotStarted
         timeout_s = timeout_s or self._timeout_s
         began_s = monotonic_s()
         connection = self._send(pickle.dumps((record, attempt)), ask)

@@ -31,6 +31,7 @@ from minikafka.client.work.handler import (
 )
 from minikafka.client.work.handler_process import HandlerProcess, require_picklable
 from minikafka.client.work.in_flight import Work
+from minikafka.client.work.lifespan_state import LifespanState
 from minikafka.client.work.runners import make_runner
 from minikafka.tests.client.worker_handlers import (
     NeverArrives,
@@ -341,9 +342,13 @@ def test_the_stack_of_a_handler_that_holds_the_gil_is_on_stderr(capfd):
 def test_a_child_refuses_records_while_its_lifespan_is_closed():
     with contextlib.closing(HandlerProcess(lose_lifespan, None)) as process:
         process(RECORD)
-        with pytest.raises(NotStarted):
-            process(RECORD)
         block_until(lambda: process.lifespan.problem)
+        late_report = mock.patch.object(process._monitor, "lifespan", LifespanState())
+        with late_report, pytest.raises(NotStarted):
+            process(RECORD)
+        os.kill(process._child[0].pid, signal.SIGSTOP)  # as if the lifespan made a blocking call
+        with pytest.raises(NotStarted):
+            process(RECORD, timeout_s=0.1)
         process._child[0].kill()
         process.prepare_next()  # It does not wait for the lifespan of a dead child.
         process._child[0].join()
