@@ -10,9 +10,11 @@ from inspect import iscoroutine
 from typing import Any
 
 from ..client.work.handler import NotCalled
+from ..client.work.lifespan_state import may_be_excused
 from ..client.work.stacks import Latest
 from .blocked_loop import watched
 from .functions import has_refused_arguments
+from .lifespan import let_lifespans_react
 
 
 class UnknownTask(LookupError, NotCalled):
@@ -50,8 +52,11 @@ async def _awaited(name: str, function: object, result: Coroutine[Any, Any, obje
     Latest.coroutine = result  # `watched` hides it from the coroutines that await it.
     try:
         return await watched(result, name)
-    except TypeError as error:
-        _raise_if_refused(name, function, error)
+    except Exception as error:
+        if isinstance(error, TypeError):
+            _raise_if_refused(name, function, error)
+        if may_be_excused(error):
+            await let_lifespans_react()
         raise
 
 

@@ -68,6 +68,18 @@ async def in_lifespan(
             await _open.pop(key).close()
 
 
+async def let_lifespans_react() -> None:
+    """Delay the error of a job until a lifespan that fails for the same reason has reported that.
+
+    A job that waits for a task of a TaskGroup learns of its failure first. The group needs one
+    iteration of the event loop to cancel the lifespan, and the lifespan another to wake up.
+    """
+    if _open:
+        with contextlib.suppress(asyncio.CancelledError):  # The job ends anyway, with its error.
+            await asyncio.sleep(0)
+            await asyncio.sleep(0)
+
+
 class _SharedLifespan:
     """Keeps a context manager open for several queues, whose workers may be in another thread."""
 

@@ -23,6 +23,12 @@ def next_wait_s(last_s: float) -> float:
     return min(2 * last_s or FIRST_WAIT_S, MAX_WAIT_S)
 
 
+def may_be_excused(error: BaseException) -> bool:
+    """Return whether an error is an ordinary failure, which the end of a lifespan may explain."""
+    stops_worker = isinstance(error, KeyboardInterrupt | CannotStartHandler)
+    return not stops_worker and isinstance(decision_of(error), Retry | None)
+
+
 class LifespanEnded(Postpone):
     """Replaces the error of a job whose lifespan ended while it ran, so that it uses no attempt."""
 
@@ -39,12 +45,10 @@ class LifespanState(NamedTuple):
 
     def outcome_of(self, error: BaseException, began_s: float) -> BaseException:
         """Return LifespanEnded if that may explain the failure of a call, and otherwise `error`."""
-        if self.ended_s < began_s or isinstance(error, KeyboardInterrupt | CannotStartHandler):
+        if self.ended_s < began_s or not may_be_excused(error):
             return error
         decision = decision_of(error)
-        if not isinstance(decision, Retry | None):  # The task knows what should follow.
-            return error
-        delay_s = None if decision is None else decision.after_s
+        delay_s = decision.after_s if isinstance(decision, Retry) else None
         ended = LifespanEnded("it ended while the job ran", after_s=delay_s or FIRST_WAIT_S)
         ended.__cause__ = error
         return ended

@@ -5,11 +5,11 @@ import contextlib
 
 import pytest
 
-from minikafka import Processes
+from minikafka import Processes, Tasks, Threads
 from minikafka.client.work import lifespan_state
 from minikafka.client.work.handler import Pause, Reject, Retry
 from minikafka.client.work.lifespan_state import WATCH, LifespanEnded, LifespanState, LifespanWatch
-from minikafka.tasks import Queue, QueueWorker, current_attempt, lifespan
+from minikafka.tasks import Queue, QueueWorker, current_attempt, current_job, lifespan
 from minikafka.tasks.lifespan import in_lifespan
 from minikafka.tasks.service import metrics
 from minikafka.tests.tasks.database_app import replaced, rest
@@ -38,12 +38,15 @@ class Fragile:
             self.is_open = False
             await self.may_close.wait()
 
-    async def fail(self) -> None:
+    def start_failing_task(self) -> asyncio.Task:
         async def refresh():
             raise ConnectionError("no token")
 
+        return self._group.create_task(refresh())
+
+    async def fail(self) -> None:
         await until(lambda: self.is_open)
-        self._group.create_task(refresh())
+        self.start_failing_task()
         while self.is_open:
             await asyncio.sleep(0)
 
@@ -80,6 +83,36 @@ async def test_all_queues_of_a_lifespan_wait_for_it(fragile, name, queues, monke
         fragile.may_open.set()
         await runs
     assert (calls, fragile.entry_count) == ([(True, 1)] * 2, 2)
+
+
+@pytest.mark.parametrize("concurrency", [Tasks(1), Threads(1)], ids=str)
+async def test_a_job_that_ends_the_lifespan_repeats_until_it_is_cancelled(
+    fragile, name, queues, concurrency
+):
+    queue, attempts = Queue(name, partitions=1, lifespan=fragile, max_attempts=1), []
+
+    @queue.task
+    async def log_in():
+        attempts.append(current_attempt())
+        if len(attempts) == 2:
+            await queue.acancel(current_job().id)
+        await fragile.start_failing_task()
+
+    await log_in.aenqueue()
+    async with asyncio.timeout(DEADLINE_S), QueueWorker(queue, concurrency=concurrency) as worker:
+        await worker.run(until=lambda counts: counts.cancelled or counts.failed)
+    assert (attempts[:2], worker.statistics.cancelled) == ([1, 1], 1)
+
+
+async def test_a_worker_pauses_only_if_no_child_has_its_lifespan(name, queues, monkeypatch):
+    closed = LifespanState("closed")
+    queue = Queue(name, partitions=1)
+    queue.task(health_of)
+    async with QueueWorker(queue) as worker:
+        for other, is_paused in (closed, True), (LifespanState(), False):
+            monkeypatch.setattr(worker._dispatcher, "lifespans", [closed, other].copy)
+            worker._dispatcher.check(now_s=0)
+            assert ("lifespan" in worker.pause_causes) == is_paused
 
 
 @pytest.mark.parametrize(("stable_s", "waits_s"), [(0, [0.01, 0.01]), (3600, [0.01, 0.02])])
