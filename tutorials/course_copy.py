@@ -126,7 +126,8 @@ def _with_local_links(text: str, file: Path, names: Mapping[Path, str]) -> str:
             name, anchor = target.name, ""  # The copy has this chapter in the other language.
         if name is None:
             return words
-        path = path and posixpath.relpath(f"/{name}", posixpath.dirname(f"/{names[file]}"))
+        # Even a link within a file names it: only then does JupyterLab look for a cell.
+        path = posixpath.relpath(f"/{name}", posixpath.dirname(f"/{names[file]}"))
         anchor = anchor and "#" + _jupyter_anchors(target).get(anchor, anchor)
         return f"{mark}[{words}]({path}{anchor})"
 
@@ -135,10 +136,23 @@ def _with_local_links(text: str, file: Path, names: Mapping[Path, str]) -> str:
 
 @cache
 def _jupyter_anchors(file: Path) -> dict[str, str]:
-    """Map GitHub's anchor of each heading to JupyterLab's, which keeps capitals and punctuation."""
+    """Map GitHub's anchor of each heading to one for JupyterLab.
+
+    In a notebook, that is the heading's cell, because JupyterLab does not find Korean headings.
+    """
     text = file.read_text(encoding="utf-8")
-    if file.suffix == ".ipynb":
-        text = "\n".join("".join(cell["source"]) for cell in json.loads(text)["cells"])
+    if file.suffix != ".ipynb":
+        return _heading_anchors(text)
+    return {
+        anchor: f"cell-id={cell['id']}"
+        for cell in json.loads(text)["cells"]
+        if cell["cell_type"] == "markdown"
+        for anchor in _heading_anchors("".join(cell["source"]))
+    }
+
+
+def _heading_anchors(text: str) -> dict[str, str]:
+    """Map GitHub's anchor of each heading to JupyterLab's, which keeps capitals and punctuation."""
     anchors = (title.replace("`", "").replace(" ", "-") for title in HEADING.findall(text))
     return {
         re.sub(r"[^\w-]", "", each.lower()): each.replace("(", "%28").replace(")", "%29")

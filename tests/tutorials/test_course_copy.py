@@ -16,8 +16,8 @@ pytestmark = pytest.mark.slow
 
 @cache
 def links_and_anchors(file: Path) -> tuple[list[str], set[str]]:
-    """Return the targets of a document's local links and pictures, and its headings' anchors."""
-    text = file.read_text(encoding="utf-8")
+    """Return the targets of a document's local links and pictures, and its anchors."""
+    text, cells = file.read_text(encoding="utf-8"), []
     if file.suffix == ".ipynb":
         cells = [each for each in json.loads(text)["cells"] if each["cell_type"] == "markdown"]
         text = "\n\n".join("".join(each["source"]) for each in cells)
@@ -27,7 +27,8 @@ def links_and_anchors(file: Path) -> tuple[list[str], set[str]]:
     titles = [title for start, title in pairwise(tokens) if start.type == "heading_open"]
     return (
         [unquote(each) for each in targets if "://" not in each],
-        {"".join(each.content for each in title.children).replace(" ", "-") for title in titles},
+        {f"cell-id={each['id']}" for each in cells}
+        or {"".join(each.content for each in title.children).replace(" ", "-") for title in titles},
     )
 
 
@@ -47,3 +48,11 @@ def test_the_chapters_keep_all_links_and_each_link_has_its_target(language: str,
             assert target.is_relative_to(tmp_path), (file, link)
             assert target.exists(), (file, link)
             assert not anchor or anchor in links_and_anchors(target)[1], (file, link)
+
+
+def test_a_link_to_a_section_leads_to_the_cell_with_its_heading(tmp_path: Path):
+    copy_course(tmp_path, "ko")
+    chapter = tmp_path / "16_everyday_problems.ipynb"
+    cells = json.loads(chapter.read_text(encoding="utf-8"))["cells"]
+    (cell,) = (each for each in cells if "## 카프카가 빠른 이유" in each["source"])
+    assert f"왜 빠른가요?]({chapter.name}#cell-id={cell['id']})" in cells[0]["source"]
