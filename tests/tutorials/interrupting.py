@@ -12,6 +12,7 @@ from nbclient import NotebookClient
 from nbclient.exceptions import CellExecutionError
 
 from minikafka.tutorials.kernel import INTERRUPTED
+from minikafka.tutorials.language import translated
 
 FIRST_DELAY_S: Final = 0.3
 SET_UP: Final = ("set_up_kernel()", "a second run of this cell keeps")
@@ -50,7 +51,7 @@ class InterruptingClient(NotebookClient):
         if SET_UP[0] not in cell.source:
             printed = "".join(each.get("text", "") for each in cell.outputs)
             where = f"cell {cell.id}, interrupted after {delay_s} s: {cell.outputs}"
-            assert printed.endswith(f"{INTERRUPTED}\n"), where
+            assert printed.rstrip().endswith((INTERRUPTED, translated(INTERRUPTED, "ko"))), where
             assert all(each.get("name") == "stdout" for each in cell.outputs), where
         await self._wait_until_cells_run()
         return False
