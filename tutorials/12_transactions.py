@@ -234,7 +234,7 @@ def draw_log():
     entries = []
     for header, content in read_log():
         color = colors.get(content, BLUE if header.is_transactional else GREY)
-        text = f"{content}\nproducer {header.producer_id}\nepoch {header.producer_epoch}"
+        text = f"{content}\nid {header.producer_id}\nepoch {header.producer_epoch}"
         entries.append((text, color))
     found = fetch()
     marks = {"high watermark": found.high_watermark, "last stable offset": found.last_stable_offset}

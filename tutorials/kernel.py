@@ -45,9 +45,9 @@ def _translated_figure(figure: object) -> dict[str, str]:
 
     Jupyter shows the PNG only in a stored notebook that it does not trust yet.
     """
-    from .pictures import as_svg
+    from .pictures import as_svg, fitting_the_page
 
-    return {"image/svg+xml": translated_svg(as_svg(figure), current_language())}
+    return {"image/svg+xml": translated_svg(fitting_the_page(as_svg(figure)), current_language())}
 
 
 def _report_stop(

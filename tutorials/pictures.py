@@ -45,6 +45,7 @@ PARTS: Final = {
     "operations": "chapter 14",
 }
 """The parts that can be highlighted."""
+PAGE_WIDTH_PT: Final = 520
 MARGIN_S: Final = 0.3
 """The time that a timeline shows before its first change and after its last."""
 
@@ -199,6 +200,12 @@ def as_svg(figure: Figure) -> str:
         figure.savefig(file, format="svg", bbox_inches="tight", metadata=no_metadata)
     svg = re.sub(r"font-family: [^;\"]+", "font-family: 'DejaVu Sans', sans-serif", file.getvalue())
     return re.sub(r"\s*\n\s*", " ", svg[svg.index("<svg") :]).strip() + "\n"
+
+
+def fitting_the_page(svg: str) -> str:
+    """Remove the size of a wide figure: JupyterLab shrinks a PNG to fit, but cuts off an SVG."""
+    size = re.search(r' width="([\d.]+)pt" height="[\d.]+pt"', svg)
+    return svg.replace(size[0], "", 1) if size and float(size[1]) > PAGE_WIDTH_PT else svg
 
 
 def show_sequence(participants: Sequence[str], messages: Sequence[tuple[int, int, str]]) -> Figure:

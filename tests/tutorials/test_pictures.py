@@ -5,6 +5,10 @@ import pytest
 from minikafka.tutorials.pictures import (
     PARTS,
     Bar,
+    as_svg,
+    fitting_the_page,
+    show_keys,
+    show_members,
     show_offsets,
     show_sequence,
     show_system,
@@ -71,3 +75,20 @@ def test_the_start_offset_waits_for_the_oldest_record():
     jobs = [Bar(0, 0.0, 1.0, "blue"), Bar(2, 0.0, 2.0, "blue"), Bar(1, 0.0, 5.0, "blue")]
     (start_offset,) = show_window(jobs, 2).axes[0].lines
     assert start_offset.get_xydata().tolist() == [[0, 0], [1, 1], [5, 2], [5, 3]]
+
+
+def test_a_key_keeps_its_colour_in_another_partition():
+    records = [("alice", "ordered", 0), ("bob", "ordered", 0), ("alice", "paid", 1)]
+    _, alice, bob, _, moved_alice = colors(show_keys(records, partitions=2))
+    assert alice == moved_alice != bob
+
+
+def test_a_member_without_a_partition_is_idle():
+    figure = show_members({"ben joins": {"ann": [0], "ben": []}})
+    assert texts(figure) >= {"ben joins", "partition 0", "ann", "ben: idle"}
+
+
+@pytest.mark.parametrize(("participants", "has_size"), [("ab", True), ("abcd", False)])
+def test_only_a_wide_figure_takes_the_width_of_the_page(participants: str, has_size: bool):
+    svg = fitting_the_page(as_svg(show_sequence(participants, [])))
+    assert (" width=" in svg.partition(">")[0]) is has_size
