@@ -109,3 +109,8 @@ def test_the_labels_of_figures_are_translated(path: Path):
     assert figures[-1] == translated_svg((notebooks.TUTORIALS / opening).read_text(), "ko")
     labels = SVG_TEXT.findall("".join(figures))
     assert [each for each in labels if re.search("[a-z]{2} [a-z]{2}", each)] == []
+
+
+def test_a_label_that_looks_like_markup_stays_text():
+    svg = "<text>&lt;a&gt; &amp; b</text>"
+    assert translated_svg(svg, "ko") == svg

@@ -7,6 +7,7 @@ from minikafka.tutorials.pictures import (
     Bar,
     as_svg,
     fitting_the_page,
+    show_backlogs,
     show_keys,
     show_members,
     show_offsets,
@@ -92,3 +93,8 @@ def test_a_member_without_a_partition_is_idle():
 def test_only_a_wide_figure_takes_the_width_of_the_page(participants: str, has_size: bool):
     svg = fitting_the_page(as_svg(show_sequence(participants, [])))
     assert (" width=" in svg.partition(">")[0]) is has_size
+
+
+def test_the_lag_follows_the_processed_records():
+    bars = show_backlogs({"ann": (50, 30)}).axes[0].patches
+    assert [(each.get_x(), each.get_width()) for each in bars] == [(0, 50), (50, 30)]

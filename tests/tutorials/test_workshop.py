@@ -1,11 +1,12 @@
-"""What `check_chapter` tells a reader whose file is wrong."""
+"""What `check_chapter` and `check` tell a reader whose answer is wrong."""
 
 from pathlib import Path
 
+import click
 import pytest
 
-from minikafka.tutorials.stages import stage
-from minikafka.tutorials.workshop import MY_BROKER, Unsolved, check_chapter
+from minikafka.tutorials.stages import stage, unsolved
+from minikafka.tutorials.workshop import MY_BROKER, Unsolved, check, check_chapter
 
 pytestmark = pytest.mark.slow
 
@@ -46,3 +47,19 @@ def test_a_short_header_gets_the_hint_about_the_torn_file(
     assert failure.startswith("FAILED  The file raises error: ")
     assert ("torn file" in hint) is is_torn
     assert "See line " in hint
+
+
+def test_the_checks_of_earlier_chapters_do_not_count_as_progress():
+    MY_BROKER.write_text(unsolved(5))
+    with pytest.raises(Unsolved, match=r"exercise above in my_broker\.py"):
+        check_chapter(5, must_pass=3)  # The four checks of chapter 4 pass.
+
+
+@pytest.mark.parametrize("answer", [..., 40])
+def test_a_wrong_answer_is_red_in_a_notebook(
+    answer: object, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+):
+    monkeypatch.setattr("builtins.get_ipython", object, raising=False)
+    check("16.1", answer)
+    verdict = capsys.readouterr().out.splitlines()[0]
+    assert verdict == click.style(click.unstyle(verdict), fg="red", bold=True)
