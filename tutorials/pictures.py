@@ -17,6 +17,7 @@ show_window([Bar(0, 0.0, 1.5, RED), Bar(1, 0.0, 0.1, BLUE)], 100)
 
 import re
 from collections.abc import Mapping, Sequence
+from importlib import import_module
 from io import StringIO
 from itertools import accumulate, cycle
 from typing import Any, Final, NamedTuple
@@ -192,8 +193,7 @@ def show_backlogs(consumers: Mapping[str, tuple[int, int]]) -> Figure:
 
 def as_svg(figure: Figure) -> str:
     """Return a figure as SVG whose labels are text, which a browser draws with its own fonts."""
-    import matplotlib
-
+    matplotlib: Any = import_module("matplotlib")
     file = StringIO()
     with matplotlib.rc_context({"svg.fonttype": "none", "svg.hashsalt": "the same in each run"}):
         no_metadata = dict.fromkeys(("Creator", "Date", "Format", "Type"))

@@ -27,8 +27,6 @@ from itertools import chain, count
 from pathlib import Path
 from typing import Any, Final, Literal, cast
 
-import click
-
 from .checker.files import FILES, NAIVE, naive, solved
 from .checker.process import BrokenRule
 from .checker.story import as_html
@@ -58,6 +56,7 @@ from .time_limit import MemoryIsFull, TimeIsUp, call_within
 
 MY_BROKER: Final = Path("my_broker.py")
 EXERCISE_LIMIT_S: Final = 10.0
+ANSI: Final = {"red": "\x1b[31m", "green": "\x1b[32m", "bold": "\x1b[1m", "reset": "\x1b[0m"}
 
 _language = "en"
 _chapter = CHAPTERS[-1]
@@ -136,7 +135,7 @@ def _colored(text: str, color: str) -> str:
     if not hasattr(builtins, "get_ipython"):
         return text
     first, newline, rest = text.partition("\n")
-    return click.style(first, fg=color, bold=True) + newline + rest
+    return f"{ANSI[color]}{ANSI['bold']}{first}{ANSI['reset']}{newline}{rest}"
 
 
 def use_solution(*tasks: str) -> None:
