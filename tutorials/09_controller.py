@@ -474,15 +474,13 @@ show_sequence(
 
 # %% [markdown]
 """
-**Try it in your browser:** run `minikafka cluster --ui`, kill the controller, and see which node
-takes over. If you build the documentation site, [a simulation](../docs/browser.md#controller) shows
-the election itself.
-
-To do the same with real processes, run `minikafka cluster --ui` in a terminal, and open the address
+**Try it in your browser:** run `minikafka cluster --ui` in a terminal, and open the address
 that it prints. The [live picture](../docs/ui.md#live-picture) shows the replicas of a partition,
 and has buttons that kill brokers. Kill the controller: another voter takes over, and the page
 *Events* lists the decisions with their reasons. Then kill a second broker, and compare what happens
 with exercise 3. The next chapter kills brokers while a producer writes.
+
+If you build the documentation site, it has [a simulated election](../docs/browser.md#controller).
 
 ## What to remember
 

@@ -9,7 +9,8 @@
 **At the end of this chapter,** you have caused and cured the problems that people meet in their
 first week with Kafka. It takes 25 minutes, and you need only [chapter 0](00_use_it.ipynb).
 
-Run the first two cells. Then read on, or go straight to your question:
+[Open the notebook](README.md#run-the-notebooks), and run its first two code cells. Then read on,
+or go straight to your question:
 
 1. [Why does "earliest" read nothing? How do I replay?](#my-consumer-reads-nothing)
 2. [Why are my records still there after `retention.ms`?](#old-records-are-still-there)
@@ -52,7 +53,8 @@ from minikafka.sync import AdminClient, Consumer
 """
 This cell starts a broker, and defines three helpers. `write` uses confluent-kafka, a client made
 for Apache Kafka, so you see the errors that you would see at work. In the later cells, each
-`assert` checks a claim of the text.
+`assert` checks a claim of the text. The commands for a terminal are for your own broker on port
+9092, with a topic `orders`.
 """
 
 # %%
@@ -183,7 +185,8 @@ assert (unchecked, values_in(busy)) == (["old"], ["old", "new"])
    New records go to the last one, the *active segment*, and keep the old records in it alive. By
    default, the next segment starts only after a week or 1 GiB.
 
-**The cure.** Start new segments more often, with `segment.ms`. Ten minutes would suit this topic.
+**The cure.** Start new segments more often, with `segment.ms`. Ten minutes would suit this topic:
+`minikafka topic alter orders -c segment.ms=600000`.
 The cell uses a tenth of a second, so that you need not wait:
 """
 
@@ -237,6 +240,7 @@ assert (left, offset) == ([], 3)
 **Offsets do not start again at 0.** The start of the log has moved to offset 3. A group that had
 committed less is now outside the log, and follows its `auto.offset.reset`. If you need offset 0,
 delete the topic and create it again. That also deletes its configs and its committed offsets.
+A topic with `cleanup.policy=compact` (chapter 2) refuses `delete_records`.
 
 **Kafka** does the same. Its tool reads the offsets from a file:
 
@@ -270,7 +274,8 @@ second one has reached the broker, which applies the topic's limit.
 | the producer | `message.max.bytes` (Java: `max.request.size`; minikafka: `max_request_bytes`) |
 | the topic | `max.message.bytes`; its default is the broker's `message.max.bytes` |
 
-**The cure.** Raise both:
+**The cure.** Raise both. For the topic, the command is
+`minikafka topic alter orders -c max.message.bytes=3000000`.
 """
 
 # %%
