@@ -13,6 +13,7 @@ import asyncio
 import contextlib
 import logging
 import threading
+from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, Callable
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
@@ -76,8 +77,8 @@ async def let_lifespans_react() -> None:
     """
     if _open:
         with contextlib.suppress(asyncio.CancelledError):  # The job ends anyway, with its error.
-            await asyncio.sleep(0)
-            await asyncio.sleep(0)
+            await sleep(0)
+            await sleep(0)
 
 
 class _SharedLifespan:
