@@ -33,7 +33,7 @@ rules for failures differ. The first two are in `client/network`, and the others
     in flight   many                one             one               many          one
     handshake   request timeout     2 s, plus time  at least 2 s      1 to 5 s per  5 s per
                 per round trip      for the login   per round trip    round trip    round trip
-    identity    KIP-1242            cluster id      WhoVotes          KIP-1242      KIP-1242
+    identity    KIP-1242, lenient   cluster id      WhoVotes          KIP-1242      KIP-1242
     a timeout   closes it           closes it       closes it after   closes it     closes it
                                                     2 silent seconds
     reconnects  after 0.1 to 1 s    once per call   after up to 1 s   on demand     after a pause

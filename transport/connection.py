@@ -137,6 +137,8 @@ class Connection(asyncio.BufferedProtocol):
         self.opened_s = loop.time()
         self.heard_s = self.opened_s
         """When the last bytes arrived, in the time of the event loop."""
+        self.is_wrong_broker = False
+        """Whether the handshake has reached another broker than the expected one."""
         self.grace_end_s = -math.inf
         """Until this time, a request that times out leaves the connection open."""
         self.on_lost: Callable[[], None] | None = None
@@ -171,19 +173,23 @@ class Connection(asyncio.BufferedProtocol):
         self._lost: asyncio.Future[None] = loop.create_future()
 
     async def negotiate_versions(
-        self, timeout_ms: int, expected: BrokerIdentity | None = None
+        self, timeout_ms: int, expected: BrokerIdentity | None = None, *, strict: bool = True
     ) -> None:
         """Get the supported versions; retry with a lower version if necessary (KIP-511).
 
-        Raises WrongBroker if the broker says that it is not the `expected` one (KIP-1242).
+        If the broker says that it is not the `expected` one (KIP-1242), this raises WrongBroker.
+        Without `strict`, it only sets `is_wrong_broker`.
         """
         version = _HANDSHAKE_VERSION if expected is None else _IDENTITY_VERSION
         response = await self._request_versions(version, timeout_ms, expected)
         if expected is not None and response.error_code == int(ErrorCode.REBOOTSTRAP_REQUIRED):
-            raise WrongBroker(
-                f"the broker at {self.address} is not broker {expected.node_id} of cluster "
-                f"{expected.cluster_id}"
-            )
+            if strict:
+                raise WrongBroker(
+                    f"the broker at {self.address} is not broker {expected.node_id} of cluster "
+                    f"{expected.cluster_id}"
+                )
+            self.is_wrong_broker = True
+            response = await self._request_versions(_HANDSHAKE_VERSION, timeout_ms)
         if response.error_code == _UNSUPPORTED_VERSION:
             listed = [api for api in response.api_keys if api.api_key == API_VERSIONS_KEY]
             lower = min(listed[0].max_version, version - 1, _HANDSHAKE_VERSION) if listed else 0

@@ -93,12 +93,13 @@ class Connector:
         timeout_ms: int = 10_000,
         per_round_trip: bool = False,
         expected: BrokerIdentity | None = None,
+        strict: bool = True,
     ) -> Connection:
         """Connect to a broker, negotiate versions and authenticate.
 
         With `per_round_trip`, opening the socket and each request have `timeout_ms` of their own. A
         caller that retries needs this, or it would start every slow handshake again before its end.
-        `expected` is checked by brokers that know KIP-1242.
+        For `expected` and `strict`, see `Connection.negotiate_versions`.
 
         Raises CannotConnect, KafkaTimeout, AuthenticationFailed or UnsupportedByCluster.
         """
@@ -115,7 +116,7 @@ class Connector:
             if per_round_trip:
                 _extend_for_handshake(limit, timeout_ms)
             try:
-                await connection.negotiate_versions(timeout_ms, expected)
+                await connection.negotiate_versions(timeout_ms, expected, strict=strict)
                 if self.login is not None:
                     awaited = f"end of the authentication with {address}"
                     await connection.authenticate(self.login.authenticate, timeout_ms)

@@ -76,6 +76,9 @@ async def test_kafka_refuses_a_connection_for_another_broker(apache_kafka):
     (await connect(expected=BrokerIdentity(cluster.cluster_id, broker.id))).abort("it works")
     with pytest.raises(WrongBroker, match="is not broker 77"):
         await connect(expected=BrokerIdentity(cluster.cluster_id, 77))
+    tolerated = await connect(expected=BrokerIdentity(cluster.cluster_id, 77), strict=False)
+    tolerated.abort("it works")
+    assert tolerated.is_wrong_broker
 
 
 async def test_a_client_certificate_is_required(secure):

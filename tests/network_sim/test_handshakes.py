@@ -1,25 +1,26 @@
 """New connections finish their handshake on slow links, and check which broker they reach."""
 
 import asyncio
+import logging
 from contextlib import suppress
 from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
 
-from minikafka import AdminClient, KafkaTimeout, NewTopic, Producer
+from minikafka import AdminClient, Consumer, KafkaTimeout, NewTopic, Producer
 from minikafka.broker.metrics.other_leaders import OtherLeaders
-from minikafka.client.network.channel import Channel, NetworkSettings
+from minikafka.client.network.channel import NetworkSettings
 from minikafka.client.network.control_plane import ControlLink
 from minikafka.client.network.network import Network
 from minikafka.client.network.reaching import reach_cluster
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
-from minikafka.transport.connection import Connection
+from minikafka.transport.connection import BrokerIdentity, Connection
 from minikafka.transport.connector import Connector
 from minikafka.transport.errors import CannotConnect, WrongBroker
 
 from ..support.parts import parts_of
-from .world import played
+from .world import NetworkWorld, played
 
 METADATA = MetadataRequest(topics=[]), MetadataResponse
 
@@ -128,34 +129,86 @@ async def test_a_client_with_sasl_leaves_the_former_address_of_a_broker(world):
 
 
 @played
-async def test_brokers_that_share_an_address_are_not_checked(world):
+async def test_brokers_that_share_an_address_are_used(world):
     network = await started_network(world)
     network.metadata.brokers[2] = replace(network.metadata.brokers[2], host="node-3")
     assert (await network.connection(2, 1000)).host == "node-3"
 
 
+def forwarded(targets):
+    """Forward the connections of clients to other hosts, which no look-up reveals."""
+    open_socket = Connector._open
+
+    async def forward(connector, protocol, host, addresses, port):
+        is_of_client = "forwarded" in getattr(protocol, "args", ())  # its client id
+        if is_of_client and host in targets:
+            addresses = await connector.resolver.fresh(targets[host])
+        return await open_socket(connector, protocol, host, addresses, port)
+
+    return patch.object(Connector, "_open", forward)
+
+
+MIXED_UP = {"node-1": "node-2", "node-2": "node-3", "node-3": "node-1"}
+FORWARDED = {"bootstrap_servers": "node-1:9092", "client_id": "forwarded"}
+
+
 @played
 async def test_administration_works_through_forwarded_ports_that_are_mixed_up(world):
-    others = {"node-1": "node-2", "node-2": "node-3", "node-3": "node-1"}
-    open_channel = Channel.open
+    with forwarded(MIXED_UP):
+        async with AdminClient(**FORWARDED) as admin:
+            await admin.create_topics([NewTopic("orders")])
+            assert await admin.list_groups() == []
 
-    def forward(channel, host, *arguments, **options):
-        return open_channel(channel, others[host], *arguments, **options)
 
-    with patch.object(Channel, "open", forward):
-        await create_orders([1])
-        with pytest.raises(KafkaTimeout, match="is not broker 1 of cluster"):
-            await reach_cluster("node-1:9092", Connector())
+@pytest.mark.parametrize(("wrong_s", "warning_count"), [(3, 0), (20, 1)])
+@pytest.mark.parametrize("role", ["producer", "consumer", "member"])
+def test_a_client_leaves_a_wrong_broker_and_warns_if_it_lasts(role, wrong_s, warning_count):
+    async def write():
+        async with Producer(**FORWARDED) as producer:
+            await (await producer.send("orders", b"pears"))
+
+    async def read():
+        group_id = "billing" if role == "member" else None
+        options = {"group_id": group_id, "auto_offset_reset": "earliest", **FORWARDED}
+        async with Consumer("orders", **options) as consumer:
+            assert (await anext(aiter(consumer))).value == b"pears"
+
+    async def story(world):
+        await create_orders([2, 1, 3])
+        await write()
+        targets = dict(MIXED_UP)
+        world.loop.call_later(wrong_s, targets.clear)
+        with forwarded(targets):
+            async with asyncio.timeout(wrong_s + 8):
+                await (write() if role == "producer" else read())
+        assert not targets
+
+    with patch.object(logging.getLogger("minikafka.network"), "warning") as warn:
+        assert not NetworkWorld().play(story)
+    assert sum("node-2:9092 is not broker 2" in str(e) for e in warn.mock_calls) == warning_count
 
 
 @played
-async def test_a_client_finds_an_empty_cluster_at_the_same_addresses(world):
+async def test_a_client_keeps_its_connection_through_a_proxy_that_changes_ids(world):
+    with patch.object(Network, "_identity", return_value=BrokerIdentity("proxy", 102)):
+        await reach_cluster("node-1:9092", Connector())
+        network = await started_network(world)
+        connection = await network.connection(2, 1000)
+        for _ in range(30):
+            await network.refresh(5000)
+        assert await connection.request(*METADATA, 1000)
+
+
+@played
+async def test_a_client_finds_a_new_cluster_at_the_same_addresses_without_bootstrap_servers(world):
     network = await started_network(world)
     await network.connection(2, 1000)
+    network.settings = replace(network.settings, bootstrap_servers=(("node-1", 1),))
     former_id = network.metadata.cluster_id
     for machine in world.machines:
         machine.kill()
         machine.replace_disk()
     await world.heal()
+    await network.refresh(5000)
     response = await network.request(*METADATA, 5000, node_id=2)
     assert response.cluster_id == network.metadata.cluster_id != former_id
