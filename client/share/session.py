@@ -33,6 +33,7 @@ from ...protocol.api.share_fetch import (
     ShareFetchRequestForgottenTopic,
     ShareFetchRequestPartition,
     ShareFetchRequestTopic,
+    ShareFetchResponse,
 )
 from ...protocol.errors import KafkaError
 from ..record import ShareRecord
@@ -139,6 +140,20 @@ class ShareSession:
             if (name := self._topics.get(topic.topic_id)) is not None:
                 for each in topic.partitions:
                     yield SharePartition(topic.topic_id, name, each.partition_index), each
+
+    def is_replaced(self, response: ShareFetchResponse) -> bool:
+        """Return whether the last fetch has failed for a partition that this session lacks.
+
+        A broker has one session per member. If the address of another broker leads to it too, the
+        session for that one replaces this one, and their epochs may match by chance.
+        """
+        failed = {
+            (topic.topic_id, each.partition_index)
+            for topic in response.responses
+            for each in topic.partitions
+            if each.error_code
+        }
+        return bool(failed and failed - {(e.topic_id, e.partition) for e in self.partitions})
 
     def lock(self, partition: SharePartition, acquired: Acquired, expires_ms: int) -> None:
         """Note the locks of fetched records, and acknowledge the offsets without a record."""
