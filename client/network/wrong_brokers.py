@@ -10,6 +10,7 @@ closing it would end a share session.
 
 import asyncio
 import logging
+from asyncio.tasks import sleep
 from typing import Final
 
 from ...protocol.errors import KafkaError
@@ -57,7 +58,7 @@ class WrongBrokers:
                 self._warned.add(address)
                 remedy = "check the advertised addresses, host names and forwarded ports"
                 log.warning("%s; unless a proxy changes these ids, %s", error, remedy)
-            await asyncio.sleep(PAUSE_S)
+            await sleep(PAUSE_S)
         finally:
             self._checking.discard(connection)
 
