@@ -95,7 +95,8 @@ class Bootstrap:
     @property
     def arguments(self) -> list[str]:
         """The options with which a suggested command reaches this cluster."""
-        servers = [] if self.servers == DEFAULT_SERVERS else ["-b", self.servers]
+        # Even the default address is named: a variable or the file may have another cluster's.
+        servers = ["-b", self.servers]
         return [*servers, "--client-config", self.config.path] if self.config else servers
 
     @property

@@ -10,6 +10,7 @@ import httpx
 import pytest
 
 from minikafka.cli.client_config import VARIABLE, read_client_config
+from minikafka.cli.command import Bootstrap
 from minikafka.cli.container import kafka_commands
 from minikafka.cli.main import COMMANDS, cli
 from minikafka.client.blocking.background_loop import background_loop
@@ -177,3 +178,10 @@ def test_a_throwaway_broker_does_not_get_the_credentials_of_the_variable(write, 
     subprocess.run(
         [*command, "run", "--", *command, "topic", "list"], check=True, timeout=DEADLINE_S
     )
+
+
+def test_a_suggested_command_reaches_the_same_cluster_if_the_file_names_another(tmp_path):
+    file = tmp_path / "client.properties"
+    file.write_text("bootstrap.servers=127.0.0.1:19092", "utf-8")
+    bootstrap = Bootstrap("127.0.0.1:9092", read_client_config(str(file)))
+    assert bootstrap.arguments == ["-b", "127.0.0.1:9092", "--client-config", str(file)]
