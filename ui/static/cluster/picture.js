@@ -74,7 +74,12 @@ export class ClusterPicture {
           cluster.nodes.map((node) => nodeBox(node, partitions, this.#app)),
           consumers(this.#groups, partitions),
           drawWires(this.#wires))),
-        legend(cluster, [keyMark("a"), "own"], [h("span", { class: "lag late" }, t("cluster.lag", 2)), "lag"])),
+        legend(cluster,
+          [h("span", { class: "range" }, "0–3"), "offsets"],
+          [keyMark("a"), "own"],
+          [h("b", null, t("node", 1)), "node"],
+          [h("span", { class: "badge role" }, t("controller")), "controller"],
+          [h("span", { class: "lag late" }, t("cluster.lag", 2)), "lag"])),
       this.#changes.render(),
       h("p", { class: "quiet small" }, t(cluster.is_minikafka === false ? "cluster.noSegments" : "cluster.retention")));
   }

@@ -55,8 +55,11 @@ export default {
   "legend.offline": "its node does not respond",
   "legend.segment": "segment: a file, with its offsets",
   "legend.active": "active segment: gets new records",
-  "legend.own": "a record written here, by key",
-  "legend.lag": "records after the group's commit",
+  "legend.own": "a record from this page, by key",
+  "legend.offsets": "offsets: positions in a partition",
+  "legend.node": "a broker: one server",
+  "legend.controller": "chooses the leaders",
+  "legend.lag": "records not yet committed as read",
 
   "change.write": (name, offset, key) => (
     `The record ${key ? `with the key “${key}”` : "without a key"} is in partition ${name}, at offset ${format(offset)}.`

@@ -54,7 +54,10 @@ export default {
   "legend.offline": "노드가 응답하지 않음",
   "legend.segment": "세그먼트: 파일 하나와 그 오프셋 범위",
   "legend.active": "활성 세그먼트: 새 레코드가 추가됨",
-  "legend.own": "여기서 쓴 레코드(키의 첫 글자)",
+  "legend.own": "이 페이지에서 쓴 레코드(키의 첫 글자)",
+  "legend.offsets": "오프셋: 파티션 안에서의 위치",
+  "legend.node": "브로커: 서버 한 대",
+  "legend.controller": "리더를 정하는 노드",
   "legend.lag": "그룹이 아직 커밋하지 않은 레코드 수",
 
   "change.write": (name, offset, key) => (
