@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
+from minikafka.client.cluster import Partition
 from minikafka.testing import cluster_server
 from minikafka.ui import reading
 from minikafka.ui.experiments import MAX_MEMBERS
@@ -48,6 +49,19 @@ async def test_a_long_log_has_its_oldest_and_its_newest_segments(page, cluster):
             await producer.send_and_wait("orders", b"apples", partition=0)
     log = (await page.get("/api/picture"))["partitions"][0]["replicas"][0]["log"]
     assert ([each["from"] for each in log["segments"]], log["left_out"]) == ([0, 3, 4], 2)
+
+
+async def test_segments_are_read_from_the_node_of_the_replica(page, monkeypatch):
+    """By default they come from the leader, which would hide that a follower is behind."""
+    asked, segments = set(), Partition.segments
+
+    async def record(partition, replica=None):
+        asked.add(replica)
+        return await segments(partition, replica)
+
+    monkeypatch.setattr(Partition, "segments", record)
+    await page.get("/api/picture")
+    assert asked == {1}
 
 
 async def test_the_selection_of_partitions(page, admin):

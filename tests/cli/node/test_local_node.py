@@ -81,6 +81,12 @@ def test_the_terminals_explain_a_forgotten_option_and_a_lost_majority(terminal, 
     assert outcome.status == 1
     assert outcome.err.endswith("Only 1 of 3 nodes can be reached: start node 1, node 2\n")
 
+    three.process.kill()
+    three.process.wait()
+    beside_stopped_cluster = terminal(f"serve --listen 127.0.0.1:{port}")
+    beside_stopped_cluster.wait_for()
+    assert "runs alone" not in beside_stopped_cluster.output
+
 
 @pytest.mark.slow
 def test_secured_nodes_that_start_together_trust_each_other(terminal, port, minikafka):
