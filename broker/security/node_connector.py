@@ -46,6 +46,7 @@ class NodeConnector(Connector):
         timeout_ms: int = 10_000,
         per_round_trip: bool = False,
         expected: BrokerIdentity | None = None,
+        strict: bool = True,
     ) -> Connection:
         """As `Connector.connect`."""
         connector, address = self._renewed(), format_address(host, port)
@@ -57,6 +58,7 @@ class NodeConnector(Connector):
                 timeout_ms=timeout_ms,
                 per_round_trip=per_round_trip,
                 expected=expected,
+                strict=strict,
             )
         except (AuthenticationFailed, CannotConnect) as failure:
             error = await connector.diagnose(host, port, failure, timeout_ms)
