@@ -263,8 +263,9 @@ class Controller:
 
     @property
     def may_lack_metadata(self) -> bool:
-        """Return whether the last write of another controller's records has failed."""
-        return self.quorum.write_error is not None and not self.is_active
+        """Return whether a full disk may keep another controller's records from this node."""
+        is_in_charge = self.is_active and not self.quorum.may_be_replaced
+        return self.quorum.write_error is not None and not is_in_charge
 
     @property
     def epoch(self) -> int:

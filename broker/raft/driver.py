@@ -134,6 +134,11 @@ class RaftDriver:
         return self._raft is not None and self._raft.has_leader(self._now_ms())
 
     @property
+    def may_be_replaced(self) -> bool:
+        """Return whether this node leads, but has let the others elect another leader."""
+        return self._raft is not None and self._raft.may_be_replaced
+
+    @property
     def leader_high_watermark(self) -> int:
         """Return the high watermark that the leader sent last, or UNKNOWN_OFFSET."""
         return UNKNOWN_OFFSET if self._raft is None else self._raft.leader_high_watermark

@@ -106,6 +106,8 @@ class Leader:
         self._pending: deque[tuple[Any, int]] = deque()
         self._full_since_ms: int | None = None
         """The time of the first failed write since the last successful one; None without any."""
+        self._sent_away: set[int] = set()
+        """The voters whose last fetch was told that this node does not lead."""
 
     def begin(self, initial_records: tuple[Any, ...]) -> None:
         """Propose the first batch of this epoch: ControllerElected, then `initial_records`.
@@ -120,6 +122,11 @@ class Leader:
     def has_begun(self) -> bool:
         """Return whether the first record of this epoch is in the leader's log."""
         return self._log.end.offset > self._first_offset
+
+    @property
+    def may_be_replaced(self) -> bool:
+        """Return whether a handover has left too few followers for a majority."""
+        return len(self._match_offsets) - len(self._sent_away) < self._followers_needed
 
     @property
     def _followers_needed(self) -> int:
@@ -171,7 +178,9 @@ class Leader:
         if is_voter:
             self._last_fetch_ms[sender.node_id] = now_ms
             if self._is_handing_over(now_ms):
+                self._sent_away.add(sender.node_id)
                 return [SendResponse(handle, RaftFetchResponse(self._epoch, self._me, NO_NODE))]
+            self._sent_away.discard(sender.node_id)
         # The offset alone does not show that the sender has our records: it may have others, from
         # an earlier leader. Equal epoch and offset mean equal logs up to there, so only then does
         # the fetch count as a copy (Raft, section 5.3).

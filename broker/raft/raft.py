@@ -180,6 +180,11 @@ class Raft:
         """Return the replication progress of the nodes that fetch from this leader."""
         return {} if self._leader is None else self._leader.progress
 
+    @property
+    def may_be_replaced(self) -> bool:
+        """Return whether this node leads, but has let the others elect another leader."""
+        return self._leader is not None and self._leader.may_be_replaced
+
     def has_vote(self, node: ReplicaKey) -> bool:
         """Return whether `node` is a voter, with the disk that is recorded for it."""
         return has_vote(self.voters, node)

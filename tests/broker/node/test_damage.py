@@ -8,7 +8,7 @@ import pytest
 from minikafka import ConfigChange, ConfigResource, NewTopic, ShareConsumer
 from minikafka.protocol.api.fetch import ANY_REPLICA_ID, FetchResponse, ReplicaState
 from minikafka.protocol.api.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
-from minikafka.protocol.errors import ErrorCode
+from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.transport.connector import Connector
 
 from ...damage.repairs import BASE_OFFSET_BIT, FIRST_LOG, VALUE_BIT, is_repaired, read_keys
@@ -198,12 +198,16 @@ def test_a_log_that_is_cut_while_all_nodes_have_crashed_loses_nothing(victim, ab
     ThreeNodes(log_flush_offset_checkpoint_interval_ms=600_000).run(test)
 
 
-def test_a_coordinator_that_cannot_store_its_resignation_returns_no_old_offsets() -> None:
+@pytest.mark.parametrize("node_id", [1, 2, 3])  # One of them is the active controller.
+def test_a_coordinator_that_cannot_store_its_resignation_returns_no_old_offsets(node_id) -> None:
     async def test(nodes: ThreeNodes) -> None:
         await nodes.fill([1, 2, 3])
+        replicas = {0: [node_id, *{1, 2, 3} - {node_id}]}
+        await nodes.admin.create_topics(
+            [NewTopic("__consumer_offsets", replica_assignments=replicas)]
+        )
         await nodes.admin.alter_group_offsets("g", {("orders", 0): 1})
-        topic = parts_of(nodes.machine(1).node).controller.image.topics["__consumer_offsets"]
-        former = nodes.machine(topic.partitions[0].leader)
+        former = nodes.machine(node_id)
         connection = await Connector().connect(former.host, 9092, timeout_ms=3000)
         former.fill_disk(is_full=True)
         await nodes.admin.alter_group_offsets("g", {("orders", 0): 7})
@@ -213,6 +217,22 @@ def test_a_coordinator_that_cannot_store_its_resignation_returns_no_old_offsets(
         assert response.error_code == ErrorCode.NOT_COORDINATOR
 
     ThreeNodes(offsets_topic_num_partitions=1).run(test)
+
+
+def test_a_controller_coordinates_again_if_no_other_has_room_to_take_over() -> None:
+    async def test(nodes: ThreeNodes) -> None:
+        await nodes.fill([1, 2, 3])
+        controllers = [parts_of(each.node).controller for each in nodes.machines]
+        (active,) = (each for each in controllers if each.is_active)
+        for each in nodes.machines:
+            each.fill_disk(is_full=True)
+        with pytest.raises(KafkaError):
+            await nodes.admin.create_topics([NewTopic("refused")])
+        await nodes.until(lambda: active.may_lack_metadata)
+        await nodes.until(lambda: not active.may_lack_metadata)
+        assert active.is_active
+
+    ThreeNodes().run(test)
 
 
 @pytest.mark.parametrize("version", [12, 17])
