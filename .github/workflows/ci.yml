@@ -12,7 +12,7 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-24.04 # newer packages of Prometheus lack promtool, which the tests need
-    timeout-minutes: 70 # .ci/run ends itself after an hour, with a summary
+    timeout-minutes: 90 # .ci/run ends itself after 80 minutes, with a summary
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
