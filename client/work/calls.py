@@ -23,7 +23,7 @@ from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakSet
 
-from ...hosting.system.processes import CAN_FORK
+from ...hosting.system.processes import CAN_FORK, make_pipe_blocking
 from ..lifecycle.threads import in_thread
 from ..record import ConsumerRecord
 from .handler import ATTEMPT, Handler, HandlerTimeout
@@ -275,7 +275,7 @@ class HandlerCall:
         if self._watched is None:
             self._watched = pipe.fileno()
             loop.add_reader(self._watched, self._end_idling, loop)
-            os.set_blocking(self._watched, True)  # uvloop changes that.
+            make_pipe_blocking(self._watched)  # uvloop changes that.
         self._is_idle = True
         while self._is_idle:
             loop.run_forever()

@@ -10,14 +10,13 @@ sends a signal, at which `faulthandler` writes the stacks to stderr.
 """
 
 import contextlib
-import faulthandler
 import os
 import threading
 from multiprocessing.connection import Connection
 from queue import Empty, SimpleQueue
 from typing import Final
 
-from ...hosting.system.signals import USER_SIGNALS
+from ...hosting.system.signals import USER_SIGNALS, dump_stacks_at
 from .lifespan_state import LifespanState, LifespanWatch
 from .stacks import stack_in_child
 
@@ -81,5 +80,5 @@ def report_to_parent(connection: Connection) -> LifespanWatch:
 
     threading.Thread(target=answer, name="minikafka-monitor", daemon=True).start()
     if DUMP_SIGNAL is not None:
-        faulthandler.register(DUMP_SIGNAL, STDERR, chain=True)
+        dump_stacks_at(DUMP_SIGNAL, STDERR)
     return LifespanWatch(send)

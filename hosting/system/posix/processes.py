@@ -99,3 +99,8 @@ def kill_group_of(pid: int) -> None:
 def current_user() -> str:
     """Return the user of this process, for a message. In a container, it may have no name."""
     return str(os.getuid())
+
+
+def make_pipe_blocking(descriptor: int) -> None:
+    """Let reads and writes of a pipe wait again, after an event loop has changed that."""
+    os.set_blocking(descriptor, True)

@@ -253,3 +253,7 @@ def kill_group_of(pid: int) -> None:
 def current_user() -> str:
     """Return the name of the user."""
     return os.getlogin()
+
+
+def make_pipe_blocking(descriptor: int) -> None:
+    """Do nothing: the event loops of Windows leave a pipe as it is."""
