@@ -107,7 +107,7 @@ class Leader:
         self._full_since_ms: int | None = None
         """The time of the first failed write since the last successful one; None without any."""
         self._sent_away: set[int] = set()
-        """The voters whose last fetch was told that this node does not lead."""
+        """The voters whose last fetch response named no leader, because of a handover."""
 
     def begin(self, initial_records: tuple[Any, ...]) -> None:
         """Propose the first batch of this epoch: ControllerElected, then `initial_records`.

@@ -14,13 +14,22 @@ from minikafka import TopicPartition
 from minikafka.sync import AdminClient, Consumer, Producer
 
 from ..support.waiting import DEADLINE_MS, block_until
-from .machines import ADMIN, BLOCK, OPERATIONS, TROUBLESHOOTING, Machines, new_machines, section
+from .machines import (
+    ADMIN,
+    BLOCK,
+    OPERATIONS,
+    PAGE,
+    TROUBLESHOOTING,
+    Machines,
+    new_machines,
+    section,
+)
 
 PARTITIONS = [TopicPartition("payments", index) for index in range(4)]
 
 
-def commands(title: str, page: str | None = None) -> list[str]:
-    return [text for _, _, text in BLOCK.findall(section(title, page) if page else section(title))]
+def commands(title: str, page: str = PAGE) -> list[str]:
+    return [text for _, _, text in BLOCK.findall(section(title, page))]
 
 
 def set_up_three_of_four(machines: Machines) -> None:
