@@ -5,6 +5,8 @@ import pytest
 from .cases import cases_to_run
 from .sweep import Run
 
+pytestmark = pytest.mark.independent
+
 
 @pytest.mark.long_except(
     "quorum-*",

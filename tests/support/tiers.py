@@ -40,7 +40,8 @@ def pytest_collection_modifyitems(
         is_heavy = item.get_closest_marker("heavy")
         if is_heavy or SLOW_FIXTURES.intersection(item.fixturenames):
             item.add_marker("slow")
-        if hasattr(config, "workerinput"):  # The tests of a file share their node.
+        # The tests of a file share their node, so they usually stay in one process.
+        if hasattr(config, "workerinput") and not item.get_closest_marker("independent"):
             item.add_marker(pytest.mark.xdist_group("heavy" if is_heavy else str(item.path)))
     if not config.getoption("long"):
         long_tests = {item for item in items if item.get_closest_marker("long")}
