@@ -190,6 +190,7 @@ def test_a_slow_row_is_repeated_once_after_a_control(monkeypatch, p99s_s, fails)
     rows = list(_measure(Mock(attack=attack), ALL_AT_ONCE, 1))
     assert [call.args[1] for call in attack.mock_calls] == [MIXED, [], MIXED][: len(p99s_s)]
     assert any(row.is_too_slow for row in rows) == fails
+    assert [row.p99_s for row in rows] == p99s_s  # The memory of every row is checked.
 
 
 def _prepare(client: GoodClient) -> None:

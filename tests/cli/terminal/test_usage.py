@@ -2,6 +2,8 @@
 
 import os
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import click
@@ -53,6 +55,13 @@ def test_help_lists_the_commands_under_headings(minikafka: Command) -> None:
 
 def test_version_is_that_of_the_package(minikafka: Command) -> None:
     assert minikafka("--version").out.startswith("minikafka 0.")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("option", "status"), [("--version", 0), ("--no-such-option", 2)])
+def test_the_package_runs_as_a_module_with_the_same_status(option: str, status: int) -> None:
+    done = subprocess.run([sys.executable, "-m", "minikafka", option], capture_output=True)
+    assert done.returncode == status
 
 
 @pytest.mark.parametrize(
