@@ -5,6 +5,7 @@ transaction is committed or aborted as a whole, and each committed record was co
 """
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 from .cluster_trial import REPLICAS, ClusterTrial
@@ -13,9 +14,13 @@ from .transactions import (
     COPIERS,
     COPIES,
     TIMEOUT_S,
+    TRANSACTION_TIMEOUT_MS,
     TRANSACTIONS,
+    WRITER_TIMEOUT_MS,
     WRITERS,
+    ErrorCheck,
     Transactions,
+    copy,
     create_topics,
     transaction_faults,
     write_transactions,
@@ -52,9 +57,19 @@ class TransactionTrial(ClusterTrial):
 
     def _begin_work(self) -> None:
         for transactions in self.transactions:
-            self.load.begin(write_transactions, WRITERS[transactions.name], transactions)
-        for name, copy in COPIERS.items():
-            self.load.begin(copy, name, self.copied, limit_s=TIMEOUT_S)
+            client = WRITERS[transactions.name]
+            errors = self._error_check(client, WRITER_TIMEOUT_MS)
+            self.load.begin(write_transactions, client, transactions, errors)
+        for name, client in COPIERS.items():
+            errors = self._error_check(client, TRANSACTION_TIMEOUT_MS)
+            self.load.begin(copy, client, name, self.copied, errors, limit_s=TIMEOUT_S)
+
+    def _error_check(self, client: str, timeout_ms: int) -> ErrorCheck:
+        return ErrorCheck(timeout_ms, has_known_fault=partial(self._may_fence, client))
+
+    def _may_fence(self, client: str) -> bool:
+        """Whether a node has a known fault that can fence the producers of this client library."""
+        return False
 
     def _faults(self) -> Sequence[object]:
         faults = transaction_faults(self.cluster.bootstrap_servers, self.transactions)

@@ -16,7 +16,6 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import partial
 from itertools import zip_longest
 from math import inf
 from typing import Any, TypeAlias
@@ -97,9 +96,19 @@ class Transactions(Progress):
 
 
 class ErrorCheck:
-    """Decides whether the producers of one transactional id may get a fatal error."""
+    """Decides whether the producers of one transactional id may get a fatal error.
 
-    def __init__(self, timeout_ms: int, clock: Callable[[], float] = time.monotonic) -> None:
+    `has_known_fault` says whether a node runs a release that may fence them without a reason.
+    """
+
+    def __init__(
+        self,
+        timeout_ms: int,
+        clock: Callable[[], float] = time.monotonic,
+        has_known_fault: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self._has_known_fault = has_known_fault
+        self._began_with_fault = False
         self._timeout_s = timeout_ms / 1000
         self._clock = clock
         self._began_s = inf
@@ -113,11 +122,12 @@ class ErrorCheck:
     def begins(self) -> None:
         """Note the start of a transaction."""
         self._began_s = self._clock()
+        self._began_with_fault = self._has_known_fault()
 
     def check(self, error: Exception) -> None:
         """Fail if the error is fatal and has no reason; otherwise a new producer follows."""
         has_expired = self._clock() - self._began_s > self._timeout_s
-        is_explained = has_expired or self._may_have_successor
+        is_explained = has_expired or self._may_have_successor or self._began_with_fault
         assert is_explained or not _is_fatal(error), f"unexplained fatal error: {error!r}"
         # The request of a start that has failed may still arrive, and fence the next producer.
         self._may_have_successor = not self._is_started
@@ -125,7 +135,7 @@ class ErrorCheck:
 
     def replaced(self) -> None:
         """Note that a new producer is about to start."""
-        self._is_started, self._began_s = False, inf
+        self._is_started, self._began_s, self._began_with_fault = False, inf, False
 
 
 def _is_fatal(error: Exception) -> bool:
@@ -152,6 +162,7 @@ def write_transactions(
     bootstrap: str,
     client_name: str,
     transactions: Transactions,
+    errors: ErrorCheck,
     stop: threading.Event,
 ) -> None:
     """Write one transaction after the other; after an error, continue with a new producer.
@@ -159,7 +170,6 @@ def write_transactions(
     No transaction is open at the end.
     """
     client = LibraryTransactions(client_name, bootstrap)
-    errors = ErrorCheck(WRITER_TIMEOUT_MS)
     producers = 0
     needs_producer = True
     while needs_producer or not stop.wait(PAUSE_S):
@@ -191,11 +201,15 @@ def write_transactions(
 
 
 def copy(
-    client_name: str, bootstrap: str, name: str, copied: Progress, stop: threading.Event
+    bootstrap: str,
+    client_name: str,
+    name: str,
+    copied: Progress,
+    errors: ErrorCheck,
+    stop: threading.Event,
 ) -> None:
     """Copy with one of the client libraries; after an error, continue as a new member."""
     client = library(client_name, bootstrap)
-    errors = ErrorCheck(TRANSACTION_TIMEOUT_MS)
 
     async def copy_as_member() -> None:
         async with (
@@ -233,9 +247,7 @@ def copy(
 
 
 WRITERS: Mapping[str, str] = {f"writer-{name}": name for name in ("confluent", "minikafka")}
-COPIERS: Mapping[str, Callable[[str, str, Progress, threading.Event], None]] = {
-    f"copier-{name}": partial(copy, name) for name in COPIER_OPTIONS
-}
+COPIERS: Mapping[str, str] = {f"copier-{name}": name for name in COPIER_OPTIONS}
 
 
 def committed_values(bootstrap: str, topic: str) -> Contents:
@@ -271,8 +283,9 @@ def transaction_faults(bootstrap: str, writers: Iterable[Transactions]) -> list[
     """Copy the remaining records, and return what is wrong with transactions and copies."""
     originals = committed_values(bootstrap, TRANSACTIONS)
     stop = threading.Event()
+    copied, errors = Progress("last-copier"), ErrorCheck(TRANSACTION_TIMEOUT_MS)
     last = threading.Thread(
-        target=copy, args=("confluent", bootstrap, "last-copier", Progress("last-copier"), stop)
+        target=copy, args=(bootstrap, "confluent", copied.name, copied, errors, stop)
     )
     last.start()
     deadline_s = time.monotonic() + 2 * TIMEOUT_S

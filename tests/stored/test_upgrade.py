@@ -30,6 +30,7 @@ from .new_groups import DEADLINE_MS, Migration
 WITHOUT_TRANSACTIONS = "0.1.0"
 WITHOUT_NEW_GROUPS = "0.2.0"
 BEFORE_FORMAT_2 = [WITHOUT_TRANSACTIONS, WITHOUT_NEW_GROUPS]
+FENCING_AFTER_LATE_MARKERS = ["0.6.0", "0.7.0", "0.8.0", "0.9.0"]
 
 # Clients leave the sockets of failed connections to the garbage collector.
 pytestmark = [pytest.mark.heavy, pytest.mark.filterwarnings("ignore::ResourceWarning")]
@@ -64,13 +65,25 @@ def test_a_cluster_is_upgraded_node_by_node_under_load_and_gains_new_groups(rele
         assert not trial.finish()
 
 
+class TrialWithFencing(TransactionTrial):
+    """A new coordinator of some releases refuses a producer's next id while a marker is late.
+
+    Only producers with version 2 of the protocol (KIP-890) get such an id. A new producer then
+    continues, and each transaction must still be committed or aborted as a whole.
+    """
+
+    def _may_fence(self, client: str) -> bool:
+        has_old_node = any(node.environment for node in self.cluster.brokers.values())
+        return client == "minikafka" and has_old_node
+
+
 @pytest.mark.parametrize(
-    "release",
-    effort.variants(releases_since("0.2.0"), "0.5.0", "0.6.0", LATEST),
-    indirect=True,
+    "version", effort.variants(releases_since("0.2.0"), "0.5.0", "0.6.0", LATEST)
 )
-def test_a_cluster_is_upgraded_node_by_node_under_transactions(release, tmp_path):
-    with TransactionTrial(tmp_path, environment=release) as trial:
+def test_a_cluster_is_upgraded_node_by_node_under_transactions(version, tmp_path, tmp_path_factory):
+    release = {"PYTHONPATH": str(unpack(version, tmp_path_factory.mktemp("release")))}
+    new_trial = TrialWithFencing if version in FENCING_AFTER_LATE_MARKERS else TransactionTrial
+    with new_trial(tmp_path, environment=release) as trial:
         for node_id in trial.cluster.brokers:
             trial.suffer(partial(upgrade, node_id))
         assert not trial.finish()
