@@ -133,7 +133,7 @@ COPY = "read_entries(BytesIO(entries)):\n        log.append(batch)"
 MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (1, "read_entries", "    file.seek(0)\n", "", "the same file again"),
     (1, "read_entries", "len(body) != length", "False", "finds 3 entries"),
-    (1, "read_entries", "        yield offset, body\n", "", "in `found = list(module.read_entr"),
+    (1, "read_entries", "        yield offset, body\n", "", "list(module.read_entries(file))"),
     (1, "Log.append", FSYNC, NO_FSYNC, "'apples' is lost."),
     (1, "Log.append", FSYNC, "", "stay in the program's buffer"),
     (1, "Log.append", "        self.file.seek(self.size)\n", "", "overwrites an entry"),
