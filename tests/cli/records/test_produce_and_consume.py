@@ -326,15 +326,16 @@ def test_ctrl_c_stops_consume_with_status_130(shared_broker: Broker) -> None:
 )
 @pytest.mark.posix
 def test_a_signal_commits_the_records_written_to_stdout(
-    on_broker: Command, shared_broker: Broker, number: signal.Signals, status: int
+    on_broker: Command, shared_broker: Broker, number: int, status: int
 ) -> None:
-    shared_broker.produce(number.name, b"line")
-    with _started("consume", number.name, "--group", number.name) as consume:
+    name = signal.Signals(number).name
+    shared_broker.produce(name, b"line")
+    with _started("consume", name, "--group", name) as consume:
         assert consume.stdout is not None
         assert consume.stdout.readline() == b"line\n"
         consume.send_signal(number)
         assert consume.wait(DEADLINE_S) == status
-    described = on_broker("group", "describe", number.name, "-o", "json")
+    described = on_broker("group", "describe", name, "-o", "json")
     assert json.loads(described.out)["lag"] == 0
 
 
