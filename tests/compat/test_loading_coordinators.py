@@ -43,9 +43,12 @@ OPTIONS = (
     "-ctransaction.state.log.num.partitions=3",
 )
 """The nodes stop cleanly, so they need no short timeouts, which a busy machine would exceed."""
-KAFKAJS_GIVES_UP = re.compile("KafkaJSNumberOfRetriesExceeded|KafkaJSConnection|COORDINATOR")
+KAFKAJS_GIVES_UP = re.compile(
+    "KafkaJSNumberOfRetriesExceeded|KafkaJSConnection|COORDINATOR|Failed to find group coordinator"
+)
 """The producer of kafkajs retries few requests, and only five times. So it raises these errors with
-Kafka too, and the application has to start it again."""
+Kafka too, and the application has to start it again. The last one follows a refused connection
+during FindCoordinator, and reaches the application with a generic type."""
 
 
 class Application:
