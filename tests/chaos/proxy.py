@@ -247,18 +247,17 @@ class FaultyNetwork:
         """One connection, from its opening to its end."""
         task = asyncio.current_task()
         assert task is not None
-        try:
-            onward_reader, onward = await asyncio.open_connection(*address)
-        except OSError:
-            _abort(writer)
-            return
-        back = (pair[1], pair[0])
-        directions = [
-            Direction(reader, onward, self._faults_of(pair), self._random),
-            Direction(onward_reader, writer, self._faults_of(back), self._random),
-        ]
+        writers = [writer]
+        directions: list[Direction] = []
         self._open[task] = (pair, directions)
         try:
+            onward_reader, onward = await asyncio.open_connection(*address)
+            writers.append(onward)
+            back = (pair[1], pair[0])
+            directions += [
+                Direction(reader, onward, self._faults_of(pair), self._random),
+                Direction(onward_reader, writer, self._faults_of(back), self._random),
+            ]
             async with asyncio.TaskGroup() as group:
                 for each in directions:
                     group.create_task(each.read())
@@ -269,9 +268,9 @@ class FaultyNetwork:
             pass
         finally:
             del self._open[task]
-            for each in directions:
-                if not each.writer.is_closing():
-                    _abort(each.writer)
+            for each in writers:
+                if not each.is_closing():
+                    _abort(each)
 
     async def _set(self, pair: Pair, **faults: Any) -> None:
         for name, value in faults.items():
@@ -283,20 +282,22 @@ class FaultyNetwork:
                 task.cancel()
 
     async def _half_close(self, pair: Pair) -> None:
-        for between, (forth, _) in list(self._open.values()):
-            if between == pair:
-                forth.end()
+        for between, directions in self._open.values():
+            if between == pair and directions:
+                directions[0].end()
 
     async def _heal(self) -> None:
         for faults in self._faults.values():
             faults.heal()
 
     async def _close(self) -> None:
+        # The servers close last, because asyncio would leak a socket that one has just accepted.
+        while len(asyncio.all_tasks()) > 1:
+            for task in self._open:
+                task.cancel()
+            await asyncio.sleep(0)
         for server in self._servers:
             server.close()
-        for task in list(self._open):
-            task.cancel()
-        await asyncio.gather(*self._open, return_exceptions=True)
 
 
 class _Manager(BaseManager):

@@ -1,5 +1,6 @@
 """The faulty network does what it says: between a client, node 1, and a server, node 2."""
 
+import asyncio
 import contextlib
 import socket
 import threading
@@ -185,3 +186,20 @@ def test_nobody_behind_it_is_a_broken_connection(world):
 def first_byte(world: World) -> bytes:
     with world.connect() as connection:
         return connection.recv(1)
+
+
+def test_stopping_breaks_a_connection_that_has_not_reached_its_node(monkeypatch):
+    is_connecting = threading.Event()
+
+    async def connect_for_ever(*_):
+        is_connecting.set()
+        await asyncio.Future()
+
+    monkeypatch.setattr(asyncio, "open_connection", connect_for_ever)
+    with socket.socket() as client:
+        with FaultyNetwork() as network:
+            client.connect(network.link(1, 2, ("127.0.0.1", 0)))
+            assert is_connecting.wait(DEADLINE_S)
+        client.setblocking(False)
+        with pytest.raises(ConnectionResetError):
+            client.recv(1)
