@@ -291,8 +291,21 @@ class Connector:
                 self.resolver.if_moved(host, addresses, moved.set)
 
         async def attempt(address: str) -> tuple[asyncio.Transport, C]:
-            connecting = loop.create_connection(protocol, address, port, **tls)
-            return await wait_in_steps(connecting, steps_s())
+            created: list[C] = []
+
+            def create() -> C:
+                created.append(protocol())
+                return created[-1]
+
+            try:
+                connecting = loop.create_connection(create, address, port, **tls)
+                return await wait_in_steps(connecting, steps_s())
+            except BaseException:
+                # If TLS is already set up, the event loop closes the socket only after a reply from
+                # the server. The loop may end before that.
+                for each in created:
+                    _abort(each)
+                raise
 
         try:
             transport, connection = await first_success(
@@ -333,6 +346,13 @@ async def _require_cluster(connection: Connection, cluster_id: str, timeout_ms: 
     response = await connection.request(MetadataRequest(topics=[]), MetadataResponse, timeout_ms)
     if response.cluster_id != cluster_id:
         raise WrongBroker(f"the broker at {connection.address} is not in cluster {cluster_id}")
+
+
+def _abort(connection: Connection | ControlConnection) -> None:
+    if isinstance(connection, Connection):
+        connection.abort("the attempt to connect has ended")
+    else:
+        connection.close()
 
 
 def _extend_for_handshake(limit: asyncio.Timeout, round_trip_ms: int) -> None:

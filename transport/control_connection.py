@@ -21,11 +21,13 @@ class ControlConnection(asyncio.StreamReaderProtocol):
     def __init__(self) -> None:
         self._reader = asyncio.StreamReader()
         self._socket: asyncio.Transport
+        self._has_socket = False
         super().__init__(self._reader)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Called by asyncio when the socket is connected."""
         self._socket = cast(asyncio.Transport, transport)
+        self._has_socket = True
         super().connection_made(transport)
 
     @property
@@ -67,7 +69,8 @@ class ControlConnection(asyncio.StreamReaderProtocol):
 
     def close(self) -> None:
         """Close at once, without sending buffered data."""
-        self._socket.abort()
+        if self._has_socket:
+            self._socket.abort()
 
     async def _read(self, size_bytes: int, on_progress: Callable[[], None] | None) -> bytes:
         parts: list[bytes] = []

@@ -3,17 +3,23 @@
 import asyncio
 import socket
 import ssl
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 import trustme
 
 import minikafka
 from minikafka import AdminClient
+from minikafka.hosting.system import sockets
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
+from minikafka.transport.connection import Connection
 from minikafka.transport.connector import PLAINTEXT, Connector
+from minikafka.transport.control_connection import ControlConnection
 from minikafka.transport.login import Login
 
-from ..support.certificates import identity
+from ..support.certificates import identity, server_context
+from ..support.waiting import DEADLINE_S
 from .names import resolve_to
 from .requests import FOR_EVER_MS, error_of
 from .scripted_broker import API_VERSIONS, HANG_UP, ScriptedBroker
@@ -139,3 +145,39 @@ async def test_the_system_probes_idle_connections():
         assert option(socket.SOL_SOCKET, socket.SO_KEEPALIVE)
         assert option(socket.IPPROTO_TCP, idle) == 60
         connection.abort("the test has ended")
+
+
+@pytest.mark.parametrize(
+    "new_loop", [asyncio.new_event_loop, sockets.new_loop], ids=["asyncio", "ours"]
+)
+@pytest.mark.parametrize("kind", [Connection, ControlConnection])
+def test_cancelling_at_the_end_of_the_tls_handshake_closes_the_socket(new_loop, kind, monkeypatch):
+    """The server never answers TLS's closing message, so only an abort closes the socket."""
+    connector = AdminClient(**SecureFront(":1", "SSL").options()).connector
+    made, opened = kind.connection_made, []
+
+    async def cancel_at_the_end(port: int) -> None:
+        connect = connector.connect if kind is Connection else connector.connect_control
+        connecting = asyncio.create_task(connect("127.0.0.1", port, timeout_ms=FOR_EVER_MS))
+
+        def make_and_cancel(connection, transport) -> None:
+            made(connection, transport)
+            opened.append(transport.get_extra_info("socket"))
+            asyncio.get_running_loop().call_soon(connecting.cancel)
+
+        monkeypatch.setattr(kind, "connection_made", make_and_cancel)
+        await asyncio.wait([connecting])
+        assert connecting.cancelled()
+        await asyncio.sleep(0)
+        assert [each.fileno() for each in opened] == [-1]
+
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as threads:
+        listener.settimeout(DEADLINE_S)
+        tls = server_context()
+        accepted = threads.submit(lambda: tls.wrap_socket(listener.accept()[0], server_side=True))
+        with asyncio.Runner(loop_factory=new_loop) as runner:
+            try:
+                runner.run(cancel_at_the_end(listener.getsockname()[1]))
+            finally:  # uvloop could not close its loop while the server stays silent.
+                with suppress(OSError):  # The abort may have overtaken the end of the handshake.
+                    accepted.result().close()
