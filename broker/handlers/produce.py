@@ -64,6 +64,7 @@ _FENCED = (
     ErrorCode.INVALID_PRODUCER_ID_MAPPING,
 )
 """The errors of a producer that another one replaces, or whose unused id has expired."""
+_UNKNOWN = (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
 log = logging.getLogger("minikafka.produce")
 
@@ -228,6 +229,9 @@ def _level_of(code: ErrorCode, partition: Partition | None) -> int:
     # Fencing is how one producer takes over from another, as the schedulers of a queue do. Only
     # the fenced producer knows whether that is a problem.
     if code in _FENCED:
+        return logging.INFO
+    # A client can learn of a new topic or partition before its leader does, and then retries.
+    if code in _UNKNOWN:
         return logging.INFO
     # Before the partition, this error means that the transaction's coordinator is moving.
     if code is ErrorCode.NOT_ENOUGH_REPLICAS and partition is None:

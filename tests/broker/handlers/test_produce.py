@@ -203,6 +203,21 @@ async def test_the_reason_of_a_refused_batch_is_logged(
     (line,) = caplog.messages
     assert "partition 0 of topic 'orders'" in line
     assert "MESSAGE_TOO_LARGE" in line
+    assert caplog.records[0].levelname == "WARNING"
+
+
+@pytest.mark.parametrize(
+    ("name", "topic_id", "index", "version"),
+    [("", b"\x01" * 16, 0, 13), ("new", bytes(16), 0, 9), ("orders", bytes(16), 1, 9)],
+    ids=["id", "name", "partition"],
+)
+async def test_a_client_with_newer_metadata_causes_no_warning(
+    node: ServedNode, caplog, name: str, topic_id: bytes, index: int, version: int
+) -> None:
+    await node.create("orders")
+    caplog.set_level("INFO", "minikafka.produce")
+    await node.call(produce_request(name, batch_of(), index=index, topic_id=topic_id), version)
+    assert [(e.name, e.levelname) for e in caplog.records] == [("minikafka.produce", "INFO")]
 
 
 async def test_only_offset_and_epoch_are_rewritten(node: ServedNode) -> None:
