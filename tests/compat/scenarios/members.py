@@ -22,6 +22,11 @@ from ...support.adapters.confluent_client import confluent, for_librdkafka
 from ...support.waiting import DEADLINE_S, block_until
 
 POLL_MS = 100
+COORDINATOR_MOVES = (
+    ErrorCode.NOT_COORDINATOR,
+    ErrorCode.COORDINATOR_NOT_AVAILABLE,
+    ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+)
 Config = dict[str, Any]
 Subscription = list[str] | str
 """Topics, or a regular expression."""
@@ -158,7 +163,17 @@ class ConfluentConsumer(Consumer):
             self.values.append(int(message.value()))
 
     def commit(self):
-        self._consumer.commit(asynchronous=False)
+        block_until(self._try_to_commit)
+
+    def _try_to_commit(self) -> bool:
+        """librdkafka repeats a commit only twice, and a new coordinator may need longer to load."""
+        try:
+            self._consumer.commit(asynchronous=False)
+        except confluent.KafkaException as error:
+            if error.args[0].code() not in COORDINATOR_MOVES:
+                raise
+            return False
+        return True
 
     def note_identity(self):
         self._identity = self._consumer.consumer_group_metadata()
