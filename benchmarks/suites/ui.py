@@ -62,7 +62,7 @@ def _first_view_ms(ui: Ui) -> float:
     page = ui.browser.new_context().new_page()
     time.sleep(SETTLE_S)
     page.goto(ui.url)
-    page.wait_for_selector(".cards article")
+    page.wait_for_selector(".running .replica")
     time_ms = page.evaluate(AFTER_NEXT_FRAME)
     page.context.close()
     return time_ms
