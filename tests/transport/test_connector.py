@@ -91,6 +91,14 @@ async def test_a_wrong_certificate_gets_no_credentials(shared_broker, certificat
         assert await reaches(**front.options(**{switch: False}))
 
 
+async def test_a_control_connection_reports_a_wrong_certificate(shared_broker):
+    """The attempt closes a connection that has never got its socket."""
+    async with SecureFront(shared_broker.bootstrap_servers, "SSL", issuer=trustme.CA()) as front:
+        connector = AdminClient(**front.options()).connector
+        with pytest.raises(minikafka.UnknownAuthority):
+            await connector.connect_control("127.0.0.1", front.port, FOR_EVER_MS)
+
+
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 async def test_a_listener_may_require_a_client_certificate(shared_broker, version):
     front = SecureFront(shared_broker.bootstrap_servers, "SSL", needs_client=True)
@@ -148,26 +156,45 @@ async def test_the_system_probes_idle_connections():
 
 
 @pytest.mark.parametrize(
-    "new_loop", [asyncio.new_event_loop, sockets.new_loop], ids=["asyncio", "ours"]
+    ("new_loop", "times_out"),
+    # A timeout expires one turn later. By then, uvloop may have returned the connection.
+    [(asyncio.new_event_loop, False), (sockets.new_loop, False), (asyncio.new_event_loop, True)],
+    ids=["asyncio", "ours", "timeout"],
 )
 @pytest.mark.parametrize("kind", [Connection, ControlConnection])
-def test_cancelling_at_the_end_of_the_tls_handshake_closes_the_socket(new_loop, kind, monkeypatch):
+def test_giving_up_at_the_end_of_the_tls_handshake_closes_the_socket(
+    new_loop, kind, times_out, monkeypatch
+):
     """The server never answers TLS's closing message, so only an abort closes the socket."""
     connector = AdminClient(**SecureFront(":1", "SSL").options()).connector
     made, opened = kind.connection_made, []
+    timeout, limits = asyncio.timeout, []
 
-    async def cancel_at_the_end(port: int) -> None:
+    def record_limit(delay_s: float | None) -> asyncio.Timeout:
+        limits.append(timeout(delay_s))
+        return limits[-1]
+
+    monkeypatch.setattr(asyncio, "timeout", record_limit)
+
+    async def give_up_at_the_end(port: int) -> None:
         connect = connector.connect if kind is Connection else connector.connect_control
         connecting = asyncio.create_task(connect("127.0.0.1", port, timeout_ms=FOR_EVER_MS))
 
-        def make_and_cancel(connection, transport) -> None:
+        def make_and_give_up(connection, transport) -> None:
             made(connection, transport)
             opened.append(transport.get_extra_info("socket"))
-            asyncio.get_running_loop().call_soon(connecting.cancel)
+            if times_out:
+                limits[-1].reschedule(0)  # The innermost limit is that of this address.
+            else:
+                connecting.cancel()
 
-        monkeypatch.setattr(kind, "connection_made", make_and_cancel)
+        monkeypatch.setattr(kind, "connection_made", make_and_give_up)
         await asyncio.wait([connecting])
-        assert connecting.cancelled()
+        if times_out:
+            error = minikafka.KafkaTimeout if kind is Connection else TimeoutError
+            assert type(connecting.exception()) is error
+        else:
+            assert connecting.cancelled()
         await asyncio.sleep(0)
         assert [each.fileno() for each in opened] == [-1]
 
@@ -177,7 +204,7 @@ def test_cancelling_at_the_end_of_the_tls_handshake_closes_the_socket(new_loop, 
         accepted = threads.submit(lambda: tls.wrap_socket(listener.accept()[0], server_side=True))
         with asyncio.Runner(loop_factory=new_loop) as runner:
             try:
-                runner.run(cancel_at_the_end(listener.getsockname()[1]))
+                runner.run(give_up_at_the_end(listener.getsockname()[1]))
             finally:  # uvloop could not close its loop while the server stays silent.
                 with suppress(OSError):  # The abort may have overtaken the end of the handshake.
                     accepted.result().close()
