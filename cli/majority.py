@@ -16,8 +16,8 @@ from ..client.network.retry_warnings import is_unavailability
 from ..transport.connector import Connector
 
 CHECK_S: Final = 1.0
-PAUSE_S: Final = 3.0
-"""Additional time between two searches for the cause."""
+PAUSE_S: Final = 4.0
+"""The time between two searches for the cause."""
 NODE_TIMEOUT_MS: Final = 2000
 CONTROLLER_TIMEOUT_MS: Final = 4000
 """Longer than an election, and short enough to explain a command's timeout of 10 s."""
@@ -35,14 +35,16 @@ class MajorityWatch:
     async def run(self, servers: str, connector: Connector) -> None:
         """Watch until cancelled. This sends nothing while the command's clients are served."""
         while True:
-            await asyncio.sleep(CHECK_S)
-            if not is_client_delayed(servers):
+            if is_client_delayed(servers):
+                known, self._cause = self._cause, await _lost_majority(servers, connector)
+                if self._cause and not known:
+                    log.warning("waiting, because %s", self._cause)
+                await asyncio.sleep(PAUSE_S)
+            else:
+                # A failed command closes its clients before it reports its error. So the cause
+                # stays for one more interval.
+                await asyncio.sleep(CHECK_S)
                 self._cause = ""
-                continue
-            known, self._cause = self._cause, await _lost_majority(servers, connector)
-            if self._cause and not known:
-                log.warning("waiting, because %s", self._cause)
-            await asyncio.sleep(PAUSE_S)
 
     def explain(self, error: KafkaError, message: str) -> str:
         """Return the text to append to the message for an error; "" if there is nothing to add."""

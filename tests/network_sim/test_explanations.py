@@ -6,8 +6,9 @@ import re
 
 import pytest
 
-from minikafka import AdminClient, KafkaTimeout, NewTopic, Producer, WrongCredentials
+from minikafka import AdminClient, KafkaError, KafkaTimeout, NewTopic, Producer, WrongCredentials
 from minikafka.broker.node import cluster_member, status_log
+from minikafka.cli import majority
 from minikafka.cli.majority import MajorityWatch
 from minikafka.transport.connector import Connector
 
@@ -80,6 +81,33 @@ def test_node_and_command_name_a_lost_majority_but_not_a_failover(count, fault, 
         await asyncio.sleep(10)
         assert count("majority of the voters is reachable again") == lines
         assert not watch.explain(KafkaTimeout("late"), "late")
+        watching.cancel()
+
+    played(story)()
+
+
+def test_the_cause_outlasts_a_check_between_a_commands_failure_and_its_report(monkeypatch):
+    async def story(world):
+        await create_orders(world)
+        watch, checked = MajorityWatch(), asyncio.Event()
+        is_client_delayed = majority.is_client_delayed
+
+        def check(servers: str) -> bool:
+            checked.set()
+            return is_client_delayed(servers)
+
+        monkeypatch.setattr(majority, "is_client_delayed", check)
+        watching = asyncio.create_task(watch.run(world.bootstrap, Connector()))
+        for machine in [world.controller, *world.others(world.controller)][:2]:
+            machine.kill()
+        async with AdminClient(
+            bootstrap_servers=world.bootstrap, request_timeout_ms=10_000
+        ) as admin:
+            with pytest.raises(KafkaError) as failure:
+                await admin.create_topics([NewTopic("late")])
+        checked.clear()
+        await checked.wait()
+        assert watch.explain(failure.value, "late")
         watching.cancel()
 
     played(story)()
