@@ -156,6 +156,7 @@ class ThreadCall:
         self._loop = loop
         self._timeout_s = timeout_s
         self._waiting: Future[tuple[object, BaseException | None]] | None = None
+        self._is_abandoned = False
 
     def __call__(
         self,
@@ -174,6 +175,8 @@ class ThreadCall:
         finishing = self._finish(result, timeout_s or self._timeout_s)
         self._waiting = context.run(asyncio.run_coroutine_threadsafe, finishing, self._loop)
         try:
+            if self._is_abandoned:  # `abandon` may have come before there was a future to cancel.
+                self._waiting.cancel()
             result, error = self._waiting.result()
         finally:
             self._waiting = None
@@ -186,6 +189,7 @@ class ThreadCall:
 
     def abandon(self) -> None:
         """Cancel the running handler if it is async. A synchronous one cannot be stopped."""
+        self._is_abandoned = True
         if (waiting := self._waiting) is not None:
             waiting.cancel()
 

@@ -6,6 +6,7 @@ import functools
 import gc
 import os
 import sys
+import threading
 import uuid
 import weakref
 from concurrent.futures import Future
@@ -17,6 +18,7 @@ from minikafka import (
     Consumer,
     ConsumerRecord,
     Inline,
+    Pool,
     Processes,
     ProducerRecord,
     Tasks,
@@ -203,18 +205,43 @@ async def test_a_timeout_shows_where_an_async_handler_has_waited(concurrency):
     assert "in hang" in report_of(error).traceback
 
 
-async def test_close_cancels_an_async_handler_of_a_thread():
-    tasks = []
+@pytest.mark.parametrize("concurrency", [Threads(1), Pool(0, 1), ThreadPerRecord(1)], ids=str)
+@pytest.mark.parametrize("moment", ["called", "scheduled", "awaited"])
+async def test_close_cancels_an_async_handler_of_a_thread(concurrency, moment, monkeypatch):
+    """The runner closes at each step of the thread between the call and the wait for its result."""
+    tasks, threads, closed = [], [], threading.Event()
+    schedule = asyncio.run_coroutine_threadsafe
 
-    async def hang(record: ConsumerRecord) -> None:
+    def reach(step: str) -> None:
+        if step == moment:
+            threads.append(threading.current_thread())
+            closed.wait(DEADLINE_S)
+
+    class Waiting:
+        def __init__(self, coroutine, loop) -> None:
+            self.future = schedule(coroutine, loop)
+            self.cancel = self.future.cancel
+            reach("scheduled")
+
+        def result(self) -> object:
+            reach("awaited")
+            return self.future.result()
+
+    async def hang() -> None:
         tasks.append(asyncio.current_task())
         await asyncio.sleep(3600)
 
-    runner = make_runner(Threads(1), hang, None, pytest.fail)
+    def handle(record: ConsumerRecord) -> object:
+        reach("called")
+        return hang()
+
+    monkeypatch.setattr(asyncio, "run_coroutine_threadsafe", Waiting)
+    runner = make_runner(concurrency, handle, None, pytest.fail)
     runner.run(work())
-    await until(lambda: tasks)
+    await until(lambda: threads)
     await runner.close()
-    await until(tasks[0].done)
+    closed.set()
+    await until(lambda: tasks and tasks[0].done() and not threads[0].is_alive())
 
 
 @pytest.mark.slow
