@@ -311,6 +311,35 @@ def test_a_delayed_commit_of_a_start_does_not_outlast_a_handover(kind, leaves, l
     SimulatedGroup(kind).run(story)
 
 
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("commits_again", [False, True])
+def test_a_crash_after_a_delayed_commit_repeats_only_the_new_partition(kind, commits_again):
+    added = TopicPartition("t", 2)
+
+    async def story(group):
+        member = Member(group)
+        owner = member.consumer
+        await group.until(owner.positions)
+        await group.add_partitions()
+        await group.check_all_processed()
+        await owner.commit()
+        commits = owner._running.group.commits
+        delayed = Commit({added: OffsetAndMetadata(0)}, None)
+        assert not await commits._commit_once(delayed, commits._network.now_ms() + 1000)
+        if commits_again:
+            await group.write()
+            await group.check_all_processed()
+            await owner.commit()
+        member.kill()
+        await group.write()
+        Member(group)
+        await group.check_all_processed()
+        repeated = [] if commits_again else [(added, 0)]
+        assert sorted(group.processed) == sorted([*group.written, *repeated])
+
+    SimulatedGroup(kind).run(story)
+
+
 @pytest.mark.parametrize(
     ("reset", "earlier", "is_restored"),
     [
