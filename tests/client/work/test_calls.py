@@ -9,7 +9,7 @@ import sys
 import threading
 import uuid
 import weakref
-from concurrent.futures import Future
+from concurrent.futures import CancelledError, Future
 from typing import Any
 
 import pytest
@@ -26,6 +26,8 @@ from minikafka import (
     Threads,
     Worker,
 )
+from minikafka.client.lifecycle.threads import in_thread
+from minikafka.client.work.calls import ThreadCall, worker_context
 from minikafka.client.work.failure_report import report_of
 from minikafka.client.work.handler import HandlerTimeout, outputs_of
 from minikafka.client.work.in_flight import Work
@@ -242,6 +244,61 @@ async def test_close_cancels_an_async_handler_of_a_thread(concurrency, moment, m
     await runner.close()
     closed.set()
     await until(lambda: tasks and tasks[0].done() and not threads[0].is_alive())
+
+
+def never_finish(record: ConsumerRecord) -> Future[None]:
+    return Future()
+
+
+async def test_a_call_that_begins_after_abandon_is_cancelled():
+    """A thread may have taken its record just before the runner closes."""
+    call = ThreadCall(never_finish, worker_context(), asyncio.get_running_loop(), DEADLINE_S)
+    call.abandon()
+
+    def serve() -> None:
+        with pytest.raises(CancelledError):
+            call(work().record, 1)
+
+    await in_thread(serve)
+
+
+async def test_a_call_that_begins_during_abandon_is_cancelled(monkeypatch):
+    """The thread gets as far as its wait just before `abandon` sets the flag."""
+    may_begin, is_waiting, result = threading.Event(), threading.Event(), Future.result
+
+    class Overtaken(ThreadCall):
+        def __setattr__(self, name: str, value: object) -> None:
+            if name == "_is_abandoned" and value:
+                may_begin.set()
+                assert is_waiting.wait(DEADLINE_S)
+            super().__setattr__(name, value)
+
+    def announce_wait(future: Future[object]) -> object:
+        is_waiting.set()
+        return result(future)
+
+    def serve() -> None:
+        assert may_begin.wait(DEADLINE_S)
+        with pytest.raises(CancelledError):
+            call(work().record, 1)
+
+    monkeypatch.setattr(Future, "result", announce_wait)
+    call = Overtaken(never_finish, worker_context(), asyncio.get_running_loop(), DEADLINE_S)
+    serving = asyncio.create_task(in_thread(serve))
+    await asyncio.sleep(0)  # The task starts its thread.
+    call.abandon()
+    await serving
+
+
+async def test_a_call_does_not_keep_the_result_of_an_async_handler():
+    class Picture: ...
+
+    async def handle(record: ConsumerRecord) -> Picture:
+        return Picture()
+
+    call = ThreadCall(handle, worker_context(), asyncio.get_running_loop(), None)
+    picture = await in_thread(lambda: weakref.ref(call(work().record, 1)))
+    await until(lambda: picture() is None)
 
 
 @pytest.mark.slow
