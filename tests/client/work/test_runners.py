@@ -275,6 +275,40 @@ async def test_close_does_not_wait_for_a_handler_that_hangs():
     calls.threads[0].join(DEADLINE_S)
 
 
+async def test_close_cancels_the_async_handlers_of_all_threads():
+    tasks: list[Any] = []
+
+    async def handle(record: ConsumerRecord) -> None:
+        tasks.append(asyncio.current_task())
+        await asyncio.Event().wait()
+
+    runner = make_runner(Threads(3), handle, None, pytest.fail)
+    for _ in range(3):
+        runner.run(work())
+    await until(lambda: len(tasks) == 3)
+    await runner.close()
+    await until(lambda: all(each.done() for each in tasks))
+
+
+async def test_threads_neither_start_nor_report_a_record_after_close():
+    calls = Calls()
+    runner = ThreadRunner(calls.make, 1, 1, calls.take_back)
+    runner.run(work())
+    runner.run(work())
+    await until(lambda: calls.threads)
+    await runner.close()
+    calls.go.set()
+    await until(lambda: not runner._alive)
+    assert (len(calls.threads), calls.finished) == (1, [])
+
+
+async def test_close_cancels_the_timer_of_a_pool():
+    calls = Calls()
+    runner = ThreadRunner(calls.make, 0, 1, calls.take_back)
+    await runner.close()
+    assert runner._timer.cancelled()
+
+
 async def test_queued_records_can_be_taken_back():
     calls = Calls()
     runner = ThreadRunner(calls.make, 0, 2, calls.take_back)
