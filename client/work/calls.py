@@ -155,7 +155,8 @@ class ThreadCall:
         self._context = context
         self._loop = loop
         self._timeout_s = timeout_s
-        self._waiting: Future[tuple[object, BaseException | None]] | None = None
+        # Only the event loop uses these two, so `abandon` cannot miss a call that is just starting.
+        self._task: asyncio.Task[Any] | None = None
         self._is_abandoned = False
 
     def __call__(
@@ -173,13 +174,8 @@ class ThreadCall:
         if result is None or not is_unfinished(result):
             return result
         finishing = self._finish(result, timeout_s or self._timeout_s)
-        self._waiting = context.run(asyncio.run_coroutine_threadsafe, finishing, self._loop)
-        try:
-            if self._is_abandoned:  # `abandon` may have come before there was a future to cancel.
-                self._waiting.cancel()
-            result, error = self._waiting.result()
-        finally:
-            self._waiting = None
+        waiting = context.run(asyncio.run_coroutine_threadsafe, finishing, self._loop)
+        result, error = waiting.result()
         if error is not None:
             raise error
         return result
@@ -188,10 +184,13 @@ class ThreadCall:
         """Do nothing: a thread needs no preparation between two calls of the handler."""
 
     def abandon(self) -> None:
-        """Cancel the running handler if it is async. A synchronous one cannot be stopped."""
+        """Cancel the running handler, and any later one, if it is async; call this in the loop.
+
+        A synchronous handler cannot be stopped.
+        """
         self._is_abandoned = True
-        if (waiting := self._waiting) is not None:
-            waiting.cancel()
+        if self._task is not None:
+            self._task.cancel()
 
     def close(self) -> None:
         """Do nothing."""
@@ -199,10 +198,15 @@ class ThreadCall:
     async def _finish(
         self, result: object, timeout_s: float | None
     ) -> tuple[object, BaseException | None]:
+        self._task = asyncio.current_task()
+        if self._is_abandoned:
+            self.abandon()
         try:
             return await finish(result, timeout_s), None
         except BaseException as error:  # noqa: BLE001 - in a task, SystemExit would end the loop
             return None, error
+        finally:
+            self._task = None
 
 
 class LoadedByChild(NamedTuple):

@@ -9,7 +9,7 @@ import sys
 import threading
 import uuid
 import weakref
-from concurrent.futures import CancelledError, Future
+from concurrent.futures import Future
 from typing import Any
 
 import pytest
@@ -246,48 +246,20 @@ async def test_close_cancels_an_async_handler_of_a_thread(concurrency, moment, m
     await until(lambda: tasks and tasks[0].done() and not threads[0].is_alive())
 
 
-def never_finish(record: ConsumerRecord) -> Future[None]:
-    return Future()
-
-
-async def test_a_call_that_begins_after_abandon_is_cancelled():
+@pytest.mark.parametrize("timeout_s", [None, DEADLINE_S])
+async def test_a_call_that_begins_after_abandon_cancels_the_future_that_it_gets(timeout_s):
     """A thread may have taken its record just before the runner closes."""
-    call = ThreadCall(never_finish, worker_context(), asyncio.get_running_loop(), DEADLINE_S)
+    future = Future()
+    call = ThreadCall(lambda _: future, worker_context(), asyncio.get_running_loop(), timeout_s)
     call.abandon()
 
     def serve() -> None:
-        with pytest.raises(CancelledError):
+        with pytest.raises(asyncio.CancelledError):
             call(work().record, 1)
 
-    await in_thread(serve)
-
-
-async def test_a_call_that_begins_during_abandon_is_cancelled(monkeypatch):
-    """The thread gets as far as its wait just before `abandon` sets the flag."""
-    may_begin, is_waiting, result = threading.Event(), threading.Event(), Future.result
-
-    class Overtaken(ThreadCall):
-        def __setattr__(self, name: str, value: object) -> None:
-            if name == "_is_abandoned" and value:
-                may_begin.set()
-                assert is_waiting.wait(DEADLINE_S)
-            super().__setattr__(name, value)
-
-    def announce_wait(future: Future[object]) -> object:
-        is_waiting.set()
-        return result(future)
-
-    def serve() -> None:
-        assert may_begin.wait(DEADLINE_S)
-        with pytest.raises(CancelledError):
-            call(work().record, 1)
-
-    monkeypatch.setattr(Future, "result", announce_wait)
-    call = Overtaken(never_finish, worker_context(), asyncio.get_running_loop(), DEADLINE_S)
-    serving = asyncio.create_task(in_thread(serve))
-    await asyncio.sleep(0)  # The task starts its thread.
-    call.abandon()
-    await serving
+    async with asyncio.timeout(DEADLINE_S):
+        await in_thread(serve)
+    await until(future.cancelled)
 
 
 async def test_a_call_does_not_keep_the_result_of_an_async_handler():
