@@ -13,6 +13,7 @@ from typing import Any, NoReturn
 
 import pytest
 
+from minikafka.hosting.interpreter import PYTHON_VARIABLES
 from minikafka.testing import Broker, BrokerFailed
 from minikafka.testing.forked_process import ForkServer, fork_server
 
@@ -136,7 +137,7 @@ multiprocessing.get_context("fork").Process(target=time.sleep, args=(60,), daemo
 
 def test_a_fork_server_that_cannot_start_says_why(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     (tmp_path / "uvloop.py").write_text("raise ImportError('this installation is damaged')")
-    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    monkeypatch.setitem(PYTHON_VARIABLES, "PYTHONPATH", str(tmp_path))
     server = ForkServer()
     with pytest.raises(BrokerFailed, match="has exited: ImportError: this installation is damaged"):
         server.request({"wait": 1})
