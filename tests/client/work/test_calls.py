@@ -262,6 +262,27 @@ async def test_a_call_that_begins_after_abandon_cancels_the_future_that_it_gets(
     await until(future.cancelled)
 
 
+async def test_abandon_cancels_both_the_running_call_and_the_next_one():
+    tasks = []
+
+    async def hang(record: ConsumerRecord) -> None:
+        tasks.append(asyncio.current_task())
+        await asyncio.Event().wait()
+
+    call = ThreadCall(hang, worker_context(), asyncio.get_running_loop(), None)
+
+    def serve() -> None:
+        for _ in range(2):
+            with pytest.raises(asyncio.CancelledError):
+                call(work().record, 1)
+
+    serving = asyncio.ensure_future(in_thread(serve))
+    await until(lambda: tasks)
+    call.abandon()
+    async with asyncio.timeout(DEADLINE_S):
+        await serving
+
+
 async def test_a_call_does_not_keep_the_result_of_an_async_handler():
     class Picture: ...
 
