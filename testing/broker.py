@@ -17,7 +17,7 @@ import threading
 from collections.abc import Callable, Generator, Iterable, Mapping
 from pathlib import Path
 from re import compile
-from typing import TYPE_CHECKING, Final, Self, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, Self, TypeAlias
 
 from ..broker.log import ownership
 from ..client.work.real_time import monotonic_s
@@ -43,24 +43,8 @@ TEST_PORT_LINE: Final = compile(r"minikafka test port: (\S+)")
 SECURE: Final = "--secure"
 READY_LINE: Final = compile(r"minikafka node \d+ ready: clients \S+:(\d+)")
 
-Entered = TypeVar("Entered")
 OnLine: TypeAlias = Callable[[int, str], None]
 """Receives a broker's node id and a line of its log, in another thread."""
-
-
-async def enter_in_thread(manager: contextlib.AbstractContextManager[Entered]) -> Entered:
-    """Enter a context manager that blocks, and return its result.
-
-    A thread cannot be interrupted. So a cancelled call waits for it, and exits the manager again.
-    """
-    entering = asyncio.create_task(asyncio.to_thread(manager.__enter__))
-    try:
-        return await asyncio.shield(entering)
-    except asyncio.CancelledError:
-        with contextlib.suppress(Exception):  # A start that fails cleans up by itself.
-            await entering
-            await asyncio.to_thread(manager.__exit__, None, None, None)
-        raise
 
 
 class Broker(ControlledKafka):
@@ -142,7 +126,7 @@ class Broker(ControlledKafka):
         self.close()
 
     async def __aenter__(self) -> Self:
-        return await enter_in_thread(self)
+        return await asyncio.to_thread(self.__enter__)
 
     async def __aexit__(self, *error: object) -> None:
         await asyncio.to_thread(self.close)

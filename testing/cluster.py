@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Self, TypeAlias
 
 from ..hosting.layout import membership, node_directory, voter_count
 from ..hosting.system.signals import SIGCONT, SIGKILL
-from .broker import SECURE, Broker, BrokerFailed, OnLine, enter_in_thread
+from .broker import SECURE, Broker, BrokerFailed, OnLine
 from .clock_file import read_ahead_s, write_ahead_s
 from .directories import new_directory, remove_directory
 from .faults import Fault, Faults
@@ -105,7 +105,7 @@ class Cluster(ControlledKafka):
         self.close()
 
     async def __aenter__(self) -> Self:
-        return await enter_in_thread(self)
+        return await asyncio.to_thread(self.__enter__)
 
     async def __aexit__(self, *error: object) -> None:
         await asyncio.to_thread(self.close)

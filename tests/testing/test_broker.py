@@ -1,6 +1,5 @@
 """A broker's process: started, suspended, ended, and never left behind."""
 
-import asyncio
 import os
 import select
 import signal
@@ -16,9 +15,8 @@ import pytest
 from minikafka import KafkaTimeout
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker, BrokerFailed
-from minikafka.testing.cluster import Cluster
 
-from ..support.waiting import DEADLINE_S, block_until, until
+from ..support.waiting import DEADLINE_S, block_until
 
 pytestmark = pytest.mark.slow
 
@@ -162,36 +160,3 @@ def test_a_broker_stops_when_its_parent_is_killed(tmp_path):
         os.kill(pid, 0)
         parent.send_signal(signal.SIGKILL)
     block_until((tmp_path / "node-1" / ".kafka_cleanshutdown").exists)
-
-
-@pytest.mark.parametrize("make", [Broker, lambda: Cluster(nodes=2)], ids=["broker", "cluster"])
-async def test_a_cancelled_start_leaves_no_process(make):
-    kafka, has_started = make(), threading.Event()
-    nodes = list(kafka.brokers.values()) if isinstance(kafka, Cluster) else [kafka]
-    start, loop = kafka.start, asyncio.get_running_loop()
-
-    def cancel_and_start():
-        loop.call_soon_threadsafe(entering.cancel)
-        block_until(entering.cancelling)
-        start()
-        has_started.set()
-
-    with closing(kafka), patch.object(kafka, "start", cancel_and_start):
-        entering = asyncio.create_task(kafka.__aenter__())
-        await until(lambda: entering.done() and has_started.is_set())
-        assert entering.cancelled()
-        assert not any(each.is_running or each.data_dir.exists() for each in nodes)
-
-
-async def test_a_start_that_fails_after_its_cancellation_stays_cancelled():
-    broker, loop = Broker(), asyncio.get_running_loop()
-
-    def cancel_and_fail():
-        loop.call_soon_threadsafe(entering.cancel)
-        block_until(entering.cancelling)
-        raise BrokerFailed("no start")
-
-    with patch.object(broker, "start", cancel_and_fail):
-        entering = asyncio.create_task(broker.__aenter__())
-        await until(entering.done)
-    assert entering.cancelled()
