@@ -107,7 +107,7 @@ def _find(topic: str, index: int, offset: int, context: Context) -> Partition | 
     found = look_up(topic, index, context)
     if isinstance(found, Unserved):
         return found.error_code
-    if not context.replicas.has_lease:  # A successor would not know of the deletion.
+    if not context.replicas.lease.is_valid:  # A successor would not know of the deletion.
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     return found.refuse_as_leader(NO_EPOCH) or _refuse_as_new_leader(found, offset) or found
 

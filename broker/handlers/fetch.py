@@ -195,7 +195,7 @@ class Fetch:
     def _continue(self) -> None:
         if self._context.replicas.cancel(self._number):
             self._session.is_waiting = False
-            self._context.replicas.check_lease()
+            self._context.replicas.lease.check()
             if (response := self.read()) is not None:
                 self._exchange.answer(response)
 
@@ -298,7 +298,7 @@ class PartitionReader:
     )
 
     def __init__(self, request: FetchRequest, context: Context, access: Access) -> None:
-        context.replicas.check_lease()
+        context.replicas.lease.check()
         max_bytes = min(request.max_bytes, context.config.fetch_max_bytes)
         self.responses: list[tuple[SessionPartition, FetchResponsePartition]] = []
         self._context = context

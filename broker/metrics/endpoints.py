@@ -86,7 +86,7 @@ class Endpoints:
             return STARTING
         if self._is_stopping:
             return STOPPING
-        return FENCED if self._server.context.replicas.is_suspended else ""
+        return FENCED if self._server.context.replicas.lease.is_suspended else ""
 
 
 def _text(status: HTTPStatus, text: str) -> Response:

@@ -10,7 +10,6 @@ checkpointer     writes the checkpoints of all logs
 kafka_directory  refuses a data directory of Apache Kafka
 replica_host     applies metadata changes to the partitions and coordinators
 cluster_member   connects the node to its cluster: registration and heartbeats
-lease_extension  keeps the broker leading while no controller answers
 status_log       says which nodes are down or back, and when the majority is lost
 cluster_clock    compares the node's clock with those of the others
 leaderless       reports log ends, so that the longest log can be elected

@@ -2,7 +2,7 @@
 
     BrokerSession          registers this broker and sends heartbeats, with a pause if the disk is
                            too full for new metadata. Each response gives the node a lease; when it
-                           ends, `ReplicaManager` stops leading partitions
+                           ends, the node stops leading partitions
     LeaseExtension         extends that lease while the followers still fetch
     ReplicaFetcher         fetches the partitions that this node follows
     IsrChanges             asks the controller for the ISRs that the leaders on this node propose
@@ -50,13 +50,13 @@ from ..raft.peers import CannotJoinCluster
 from ..replica import disk_watch
 from ..replica.fetcher import ReplicaFetcher
 from ..replica.isr_changes import IsrChanges
+from ..replica.lease.extension import LeaseExtension
 from ..replica.manager import ReplicaManager
 from ..runtime.process import WallClock
 from ..runtime.tasks import guarded, start_task
 from .cluster_clock import ClusterClock
 from .faulty_replicas import FaultyReplicas
 from .leaderless import LeaderlessPartitions
-from .lease_extension import LeaseExtension
 from .replica_host import ReplicaHost
 from .status_log import StatusLog
 
@@ -336,7 +336,7 @@ class ClusterMember:
 
     async def finish_start(self) -> None:
         """Wait until this broker can lead, and until a voter with a new disk has its vote."""
-        while self._replicas.is_suspended or (self._lacks_vote and self._can_get_vote):
+        while self._replicas.lease.is_suspended or (self._lacks_vote and self._can_get_vote):
             await asyncio.sleep(self._config.broker_heartbeat_interval_ms / 1000 / 10)
         self._delay_log = await _cancelled(self._delay_log)
         cluster_log.info("node %d is the active controller", self._controller.image.controller_id)
@@ -401,7 +401,7 @@ class ClusterMember:
             return "no controller is elected yet"
         if self._session is None:
             return f"it is still reading the metadata log of the controller, node {leader_id}"
-        if not self._replicas.is_suspended:
+        if not self._replicas.lease.is_suspended:
             return f"the controller, node {leader_id}, has not given the vote to its disk yet"
         is_registered = self._session.epoch >= 0
         step = "unfenced" if is_registered else "registered"
@@ -471,8 +471,15 @@ class ClusterMember:
         faulty = FaultyReplicas(
             config.node_id, lambda: session.epoch, self._controller, replicas, self._replica_host
         )
-        extension = LeaseExtension(config, self._controller, replicas, self._loop, self._connector)
-        replicas.extension_end_ms = extension.end_ms
+        extension = LeaseExtension(
+            config,
+            self._controller.image.brokers,
+            lambda: self._controller.quorum.voters,
+            replicas,
+            self._loop,
+            self._connector,
+        )
+        replicas.lease.extension_end_ms = extension.end_ms
         self._tasks = [
             start_task(extension.watch_for_successor(), "watching for a successor"),
             start_task(self._producer_ids.keep_spare(lambda: session.epoch), "reserving ids"),
@@ -539,7 +546,7 @@ class ClusterMember:
     def _update_lease(self, session: BrokerSession) -> None:
         """Let this broker lead until its lease ends; a fenced broker may not lead at all."""
         may_lead = not (session.is_fenced or session.is_paused)
-        self._replicas.lead_until(session.lease_end_ms if may_lead else 0)
+        self._replicas.lease.renew(session.lease_end_ms if may_lead else 0)
 
     def _may_lack_metadata(self) -> bool:
         """Return whether the disk may keep this node from learning that it has handed over."""

@@ -508,7 +508,7 @@ class Parts:
         if self.member is not None:
             # The metadata loaded from disk may name this node as a leader although others have
             # taken over.
-            self.replicas.suspend(is_suspended=True)
+            self.replicas.lease.suspend(is_suspended=True)
         await self.replica_host.remove_deleted(self.controller.find_deleted_topics)
         self.replica_host.open_all()
         self._warn_of_file_limit()

@@ -268,7 +268,7 @@ class ReplicaRepairs:
         been answering (`is_answered`) for TEAR_WAIT_S. It does not wait if it has been elected
         leader, or if a follower runs an old release that will never send batches.
         """
-        if name[0] not in self._image.topics or not self._replicas.has_lease:
+        if name[0] not in self._image.topics or not self._replicas.lease.is_valid:
             return True  # The metadata may be outdated.
         now_s = self._loop.time()
         if not is_answered:
@@ -279,7 +279,7 @@ class ReplicaRepairs:
         return is_early and not self._is_elected(name) and not self._refused.get(name)
 
     def _is_elected(self, name: TopicPartition) -> bool:
-        if (image := self._find_image(name)) is None or not self._replicas.has_lease:
+        if (image := self._find_image(name)) is None or not self._replicas.lease.is_valid:
             return False
         return image.leader == self._live.config.node_id
 

@@ -216,7 +216,7 @@ class Housekeeping:
             self._replicas.start_moved(partition)
 
     def _expired_segments(self, partition: Partition) -> list[Segment]:
-        may_delete = partition.is_leader and self._replicas.has_lease
+        may_delete = partition.is_leader and self._replicas.lease.is_valid
         return expired_segments(partition, self._clock) if may_delete else []
 
     async def _delete_below_start(self, expired: _Expired, partition: Partition) -> None:

@@ -9,15 +9,13 @@
 After each of the last three, high watermarks may have moved. The manager then notifies the watchers
 of these partitions, and finishes the requests in the purgatory whose condition is met.
 
-In a cluster, a node leads partitions only while it has a lease, which the controller renews with
-each heartbeat (`lead_until`). Without a controller, its followers can extend it: see `lease.py`.
+In a cluster, a node leads partitions only while it has a `lease`.
 """
 
 import asyncio
 import logging
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable
-from math import inf
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from ...hosting.durations import Durations
@@ -37,6 +35,7 @@ from .disk_watch import DiskWatch
 from .fetch_sessions import FetchSession
 from .follower_sessions import FollowerSessions
 from .in_sync import IsrProposal
+from .lease.state import Lease
 from .partition import AppendResult, Partition
 from .purgatory import Purgatory, Wait, finish
 
@@ -131,20 +130,11 @@ class ReplicaManager:
         """Whether this node cannot store new metadata, which may name other leaders."""
         self.is_full = False
         """Whether a partition has more than MAX_UNFLUSHED_BYTES, so that appends must wait."""
-        self.is_suspended = False
-        """Whether this node has stopped leading partitions because it has no lease."""
-        self.lease_extended = asyncio.Event()
-        """Set while this node leads only because its followers extend its lease."""
-        self.extension_end_ms: Callable[[], float] = lambda: -inf
-        """Returns the monotonic time until which they do."""
+        self.lease = Lease(loop, self._suspend, self._count_led)
         self.follower_sessions = FollowerSessions()
         self.flush_times = Durations()
         self.former_counters = PartitionCounters()
         """The totals of partitions that this node no longer has."""
-        self._lease_end_s = inf  # A node without a cluster needs no lease.
-        self._lead_end_s = inf
-        """The end of the lease, or of its extension."""
-        self._lease_timer: asyncio.TimerHandle | None = None
         self._refusals = RefusalLog(loop.time)
         self._early_batches = deque[tuple[Hashable, BatchHeader, int]](maxlen=MAX_EARLY_BATCHES)
         """The latest batches of idempotent producers that were rejected because their partition was
@@ -191,8 +181,7 @@ class ReplicaManager:
 
         Returns the offsets or an error. `now_ms` is wall clock time.
         """
-        if self._lease_timer is not None:  # Saves a node without a cluster the look at the clock.
-            self.check_lease()
+        self.lease.check()
         if self.before_append is not None:
             self.before_append(batch)
         result = appending.append(partition, batch, now_ms, acks)
@@ -224,7 +213,7 @@ class ReplicaManager:
         It stops leading if the lease from the controller has expired, and makes the next `settle`
         write the partition's queued batches.
         """
-        self.check_lease()
+        self.lease.check()
         self._staged[partition] = None
 
     def finish_after_write(self, wait: AppendWait, timeout_ms: int) -> None:
@@ -422,80 +411,10 @@ class ReplicaManager:
         self._purgatory.expire(self.now_ms())
         self._start_timer()
 
-    def lead_until(self, lease_end_ms: int) -> None:
-        """Allow this node to lead partitions until `lease_end_ms` (monotonic time).
+    def _count_led(self) -> int:
+        return sum(each.is_leader for each in self.partitions.values())
 
-        The controller renews this lease with each heartbeat. When it expires, the node stops
-        serving as leader, unless its followers extend it. 0 means that the controller has fenced
-        the broker, which stops at once.
-        """
-        lease_end_s = lease_end_ms / 1000
-        if lease_end_s == self._lease_end_s:
-            return
-        self._lease_end_s = lease_end_s
-        if lease_end_ms == 0:
-            if not self.is_suspended:
-                self.suspend(is_suspended=True)
-        elif self._loop.time() >= lease_end_s:
-            self._extend_or_end_lease()
-        else:
-            self.lease_extended.clear()
-            self._set_lead_end(lease_end_s)
-            if self.is_suspended:
-                self.suspend(is_suspended=False)
-
-    @property
-    def has_lease(self) -> bool:
-        """Whether the controller's own lease is valid, so that this node's metadata is recent."""
-        return not self.is_suspended and self._loop.time() < self._lease_end_s
-
-    def check_lease(self) -> None:
-        """Stop leading partitions if the lease has ended, and the followers do not extend it.
-
-        The timer is not enough: a process that was paused reads its sockets before its timers run.
-        """
-        if self._loop.time() >= self._lead_end_s:
-            self._extend_or_end_lease()
-
-    def end_extension(self) -> None:
-        """Stop leading partitions, unless the controller has renewed the lease."""
-        if self.lease_extended.is_set():
-            self._end_lease()
-
-    def _set_lead_end(self, end_s: float) -> None:
-        if self._lease_timer is not None:
-            self._lease_timer.cancel()
-        self._lead_end_s = end_s
-        self._lease_timer = self._loop.call_at(
-            end_s, guarded(self._extend_or_end_lease, "ending the lease")
-        )
-
-    def _extend_or_end_lease(self) -> None:
-        # Fetches never end a suspension: they may have been sent long ago.
-        if self.is_suspended:
-            return
-        end_s = self.extension_end_ms() / 1000
-        if self._loop.time() >= end_s:
-            self._end_lease()
-            return
-        self._set_lead_end(end_s)
-        if not self.lease_extended.is_set():
-            self.lease_extended.set()
-            log.info("no controller answers; this broker keeps leading while its followers fetch")
-
-    def _end_lease(self) -> None:
-        log.warning(
-            "this broker stops leading %d partitions, because it has exchanged no "
-            "heartbeats with the controller for too long; it leads them again after the next "
-            "one, unless they have new leaders by then",
-            sum(each.is_leader for each in self.partitions.values()),
-        )
-        self.suspend(is_suspended=True)
-
-    def suspend(self, is_suspended: bool) -> None:
-        """Stop leading partitions, or lead them again if `is_suspended` is false."""
-        self.is_suspended = is_suspended
-        self.lease_extended.clear()
+    def _suspend(self, is_suspended: bool) -> None:
         for partition in list(self.partitions.values()):
             partition.suspend(is_suspended)
             self.changed_role(partition)
@@ -630,10 +549,10 @@ class ReplicaManager:
     def stop(self) -> None:
         """Finish all waiting requests, and stop the timers."""
         self._purgatory.finish_all()
-        for timer in (self._timer, self._lease_timer):
-            if timer is not None:
-                timer.cancel()
-        self._timer = self._lease_timer = None
+        self.lease.stop()
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
 
 
 def _ignore_partition(partition: Partition) -> None:

@@ -135,7 +135,7 @@ class ShareFetch(ShareRequest):
     def _acquire(self) -> bool:
         """Acquire records; return whether a partition still waits for the share coordinator."""
         request, ready, is_pending = self._request, list[SharePartition](), False
-        self._leader.replicas.check_lease()
+        self._leader.replicas.lease.check()
         for key, added_ticket in self._session.partitions.items():
             share = self._open(key)
             if isinstance(share, ErrorCode):

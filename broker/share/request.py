@@ -87,7 +87,7 @@ class ShareRequest(ABC):
     def start(self, request: Request) -> None:
         """Apply the acknowledgements; `_acknowledged` follows when their results are known."""
         self._client.watch(self._end)
-        self._leader.replicas.check_lease()
+        self._leader.replicas.lease.check()
         for key, batches in self._acknowledgements(request).items():
             self._results[key] = self._acknowledge(key, batches, request.is_renew_ack)
         if request.share_session_epoch == CLOSE_EPOCH or self._client.is_lost:

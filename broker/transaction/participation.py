@@ -65,7 +65,7 @@ class Participation:
                 AddPartitionsToTxnResponse,
                 answered,
                 # Without a lease, the records are refused anyway, and the producer should move on.
-                lambda: find() == coordinator_id and not self._parts.replicas.is_suspended,
+                lambda: find() == coordinator_id and not self._parts.replicas.lease.is_suspended,
             )
         elif is_adding:
             self._local().add_partitions(

@@ -63,14 +63,14 @@ class Leases:
             self.counts["deleted while leading"] += 1
         limit_s = 2 * machine.config.broker_session_timeout_ms / 1000
         # After a pause, the node notices the end of its lease only at its next request or timer.
-        if self._deleted_s[partition.topic_id] + limit_s < now_s < replicas._lead_end_s:
+        if self._deleted_s[partition.topic_id] + limit_s < now_s < replicas.lease.end_s:
             self.violations.add(f"deleted: {machine.name} still leads {partition}")
 
     def _count(self, replicas: Any) -> None:
-        if replicas.lease_extended.is_set():
+        if replicas.lease.extended.is_set():
             if replicas not in self._extended:
                 self._extended.add(replicas)
                 self.counts["extended"] += 1
         elif replicas in self._extended:
             self._extended.remove(replicas)
-            self.counts["then suspended" if replicas.is_suspended else "then renewed"] += 1
+            self.counts["then suspended" if replicas.lease.is_suspended else "then renewed"] += 1

@@ -8,7 +8,7 @@ import pytest
 
 from minikafka import AdminClient, NewTopic, TopicPartition
 from minikafka.broker.repair.copies import LEADER, LOADED, from_fetch_response
-from minikafka.broker.replica import lease
+from minikafka.broker.replica.lease import rules
 from minikafka.protocol.api.delete_records import (
     DeleteRecordsRequest,
     DeleteRecordsRequestPartition,
@@ -94,7 +94,7 @@ def test_records_are_deleted_only_when_the_controller_is_back():
         assert (partition.is_leader, partition.log.log_start_offset) == (True, 0)
         world.loop.network.heal_all()
         await world.until(lambda: partition.log.log_start_offset == 1)
-        assert not replicas_of(leader).lease_extended.is_set()
+        assert not replicas_of(leader).lease.extended.is_set()
 
     world = Scenario(3)
     for machine in world.machines:
@@ -207,10 +207,10 @@ def test_a_leader_stops_when_its_followers_know_that_a_partition_moved():
             await admin.alter_partition_reassignments({TopicPartition("orders", 0): ids})
         await world.until(lambda: replicas_of(others[0]).find("orders", 0).is_leader)
         world.loop.network.close_port(CONTROL_PORT)
-        await world.until(lambda: not replicas_of(leader).has_lease)
+        await world.until(lambda: not replicas_of(leader).lease.is_valid)
         await asyncio.sleep(0.3)
         assert parts_of(others[0].node).controller.image.is_alive(leader.config.node_id)
-        assert replicas_of(leader).is_suspended
+        assert replicas_of(leader).lease.is_suspended
 
     Scenario(5).play(story)
 
@@ -227,6 +227,6 @@ def test_the_simulator_notices_a_leader_that_never_stops(monkeypatch):
             await admin.delete_topics(["orders"])
         await asyncio.sleep(2 * SESSION_S + 1)
 
-    monkeypatch.setattr(lease, "extended_until_ms", lambda *_: 10**9)
+    monkeypatch.setattr(rules, "extended_until_ms", lambda *_: 10**9)
     with pytest.raises(AssertionError, match=r"deleted: .*\s+replaced: "):
         Scenario(3).play(story)

@@ -106,7 +106,9 @@ def test_reads_go_on_if_no_node_can_store_metadata():
             machine.fill_disk(is_full=True)
         await asyncio.sleep(10)
         for _ in range(int(LONG_S)):
-            assert not any(parts_of(each.node).replicas.is_suspended for each in world.machines)
+            assert not any(
+                parts_of(each.node).replicas.lease.is_suspended for each in world.machines
+            )
             await asyncio.sleep(1)
         assert await world.read("orders", 3) == [b"kept"] * 3
 
@@ -122,7 +124,7 @@ def test_a_single_node_that_cannot_store_metadata_is_fenced():
         await world.restart_until(lambda: not image.is_alive(first.config.node_id))
         await asyncio.sleep(LONG_S)
         assert not image.is_alive(first.config.node_id)
-        assert parts_of(first.node).replicas.is_suspended
+        assert parts_of(first.node).replicas.lease.is_suspended
         first.fill_disk(is_full=False)
         await world.restart_until(lambda: image.is_alive(first.config.node_id))
 

@@ -23,7 +23,7 @@ from ...requests.exchange import Exchange
 def likely_leader(partition: PartitionImage, exchange: Exchange, context: Context) -> int:
     """Return the leader to name to this client: the known one, or this broker's successor."""
     leader = partition.leader
-    is_cut_off = context.replicas.is_suspended and not context.controller.has_leader
+    is_cut_off = context.replicas.lease.is_suspended and not context.controller.has_leader
     if is_cut_off and leader == context.config.node_id and _is_librdkafka(exchange):
         return next((each for each in partition.isr if each != leader), leader)
     return leader

@@ -45,7 +45,7 @@ def _read(topic_id: bytes, asked: FetchRequestPartition, context: Context) -> Ba
     partition = replicas.find(*name)
     if partition is None or partition.topic_id != topic_id:
         return ErrorCode.REPLICA_NOT_AVAILABLE
-    leads = replicas.has_lease and not partition.refuse_as_leader(asked.current_leader_epoch)
+    leads = replicas.lease.is_valid and not partition.refuse_as_leader(asked.current_leader_epoch)
     standing = LEADER if leads else LOADED
     offsets = partition.high_watermark, partition.compacted_offset
     found = read_batches(partition.log, *wanted, standing, *offsets)

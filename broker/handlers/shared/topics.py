@@ -145,7 +145,10 @@ class LeaderHints:
         partition = None if isinstance(found, ErrorCode) else found.partitions.get(index)
         if partition is None:
             return NO_NODE, NO_EPOCH
-        if partition.leader == self._context.config.node_id and self._context.replicas.is_suspended:
+        if (
+            partition.leader == self._context.config.node_id
+            and self._context.replicas.lease.is_suspended
+        ):
             # With a hint at this broker, librdkafka would retry here and not ask for metadata.
             return NO_NODE, NO_EPOCH
         self._leaders[partition.leader] = None

@@ -242,9 +242,9 @@ async def test_a_coordinator_reloads_its_groups_after_losing_the_controller(
     change(node, OFFSETS_TOPIC, INDEX, replicas=[1, OTHER], isr=[1, OTHER])
     answers = commit(node, 7)
     await until(lambda: offsets_partition(node).log.flushed_offset == 1)
-    parts_of(node.node).replicas.suspend(True)
+    parts_of(node.node).replicas.lease.suspend(True)
     assert (answers, offset_of(node)) == ([NOT_COORDINATOR], NOT_COORDINATOR)
-    parts_of(node.node).replicas.suspend(False)
+    parts_of(node.node).replicas.lease.suspend(False)
     assert offset_of(node) == LOADING
     replicate(node)
     await until(lambda: offset_of(node) == 7)

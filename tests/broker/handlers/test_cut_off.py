@@ -23,7 +23,7 @@ async def connect(node: ServedNode, software: str) -> RawClient:
 
 def cut_off(node: ServedNode, *, has_lease: bool = False, has_controller: bool = False) -> None:
     follow(node, None).has_leader = has_controller
-    parts_of(node.node).replicas.suspend(is_suspended=not has_lease)
+    parts_of(node.node).replicas.lease.suspend(is_suspended=not has_lease)
 
 
 @pytest.mark.parametrize(

@@ -391,9 +391,9 @@ async def test_a_broker_without_a_lease_refuses_fetches(node: ServedNode) -> Non
     await node.create("leased")
     await node.produce("leased", batch_of(b"a"))
     replicas = parts_of(node.node).replicas
-    replicas.lead_until(0)
+    replicas.lease.renew(0)
     try:
         answer = await node.fetch("leased", 0)
         assert answer.error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER
     finally:
-        replicas.lead_until(replicas.now_ms() + 3_600_000)
+        replicas.lease.renew(replicas.now_ms() + 3_600_000)

@@ -33,7 +33,7 @@ async def test_a_running_node_is_alive_and_ready(tmp_path):
 
 async def test_a_fenced_node_is_alive_but_not_ready(tmp_path):
     async with serving(tmp_path / "node", metrics="127.0.0.1:0") as node:
-        parts_of(node.node).replicas.suspend(is_suspended=True)
+        parts_of(node.node).replicas.lease.suspend(is_suspended=True)
         status, text = await get(node.node.metrics_address, "/health/ready")
         assert (status, "fenced" in text) == (503, True)
         assert (await get(node.node.metrics_address, "/health/live"))[0] == 200

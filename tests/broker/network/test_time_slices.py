@@ -384,7 +384,7 @@ async def test_a_transaction_that_ends_during_a_pause_is_not_opened_again(node, 
 async def test_the_batches_of_earlier_turns_are_not_acknowledged_without_a_lease(node, work):
     (client,) = await connect(node, 1)
     work.append_s = SLOW_S
-    work.after(1, lambda: parts_of(node.node).replicas.lead_until(0))
+    work.after(1, lambda: parts_of(node.node).replicas.lease.renew(0))
     send(client, wide())
     assert await error_codes(client) == [ErrorCode.NOT_LEADER_OR_FOLLOWER] * PARTITIONS
 
@@ -414,7 +414,7 @@ async def test_no_request_runs_after_one_whose_response_a_fault_drops(node, work
 async def test_a_paused_fetch_notices_the_end_of_the_lease_before_its_timer(node, work):
     await node.call(wide(), VERSION)
     work.read_s = SLOW_S
-    work.after(1, lambda: setattr(parts_of(node.node).replicas, "_lead_end_s", 0))
+    work.after(1, lambda: setattr(parts_of(node.node).replicas.lease, "end_s", 0))
     answers = (await node.call(wide_fetch(), VERSION)).responses[0].partitions
     assert [each.error_code for each in answers] == [0] + [ErrorCode.NOT_LEADER_OR_FOLLOWER] * 5
 

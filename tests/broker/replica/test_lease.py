@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from minikafka.broker.replica.lease import extended_until_ms, shows_successor
+from minikafka.broker.replica.lease.rules import extended_until_ms, shows_successor
 
 
 @pytest.mark.parametrize(

@@ -196,7 +196,7 @@ def test_an_append_after_the_end_of_the_lease_fails_even_before_the_timer_runs(
 ) -> None:
     async def test(loop: SteppedLoop) -> None:
         setting = Setting(tmp_path)
-        setting.manager.lead_until(setting.manager.now_ms() + 1000)
+        setting.manager.lease.renew(setting.manager.now_ms() + 1000)
         assert setting.produce(0).appended[0].error_code is ErrorCode.NONE
         loop.advance(1)
         refused = setting.produce(0)
@@ -210,11 +210,11 @@ def test_a_node_leads_until_its_lease_ends_and_again_when_it_is_extended(tmp_pat
     async def test(loop: SteppedLoop) -> None:
         setting = Setting(tmp_path)
         manager, partition = setting.manager, setting.partitions[0]
-        manager.lead_until(manager.now_ms() + 1000)
+        manager.lease.renew(manager.now_ms() + 1000)
         loop.advance(1)
-        await until(lambda: manager.is_suspended)
+        await until(lambda: manager.lease.is_suspended)
         assert not partition.is_leader
-        manager.lead_until(manager.now_ms() + 1000)
+        manager.lease.renew(manager.now_ms() + 1000)
         assert partition.is_leader
 
     run_stepped(test)

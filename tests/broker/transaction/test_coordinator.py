@@ -249,9 +249,9 @@ async def test_a_decision_whose_result_is_unknown_is_completed(node: ServedNode)
         lambda error, _: answers.append(error),
         is_commit=True,
     )
-    replicas.suspend(is_suspended=True)
+    replicas.lease.suspend(is_suspended=True)
     replicas.settle()
-    replicas.suspend(is_suspended=False)
+    replicas.lease.suspend(is_suspended=False)
     assert answers == [ErrorCode.NOT_COORDINATOR]
 
     def states() -> list[State]:

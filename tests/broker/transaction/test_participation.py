@@ -64,7 +64,10 @@ def participation_with(topic: TopicImage, brokers: Brokers) -> Participation:
     """Return the participation of a broker that has only this topic."""
     image, config = SimpleNamespace(topics={topic.name: topic}), SimpleNamespace(node_id=HERE)
     parts = SimpleNamespace(
-        image=image, config=config, brokers=brokers, replicas=SimpleNamespace(is_suspended=False)
+        image=image,
+        config=config,
+        brokers=brokers,
+        replicas=SimpleNamespace(lease=SimpleNamespace(is_suspended=False)),
     )
     return Participation(cast(Any, parts), cast(Any, Coordinator))
 

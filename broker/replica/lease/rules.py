@@ -1,24 +1,10 @@
-"""How long a broker may lead its partitions when no controller answers. PURE.
-
-A *lease* is the time until which a broker may lead. Each heartbeat that the controller answers
-renews it. But if all nodes are slow, Raft keeps losing its leader, although replication still
-works. So the fetches of followers can *extend* a lease that has run out:
-
-    valid       the controller has answered recently    the broker does everything
-    extended    only the followers are still there      it serves clients and followers, but
-                                                        deletes no records and decides no repair
-    suspended   neither, or the broker is fenced        it leads nothing
-
-Only the controller ends a suspension. `manager.py` keeps the state, and `node/lease_extension.py`
-collects the facts for the rules here. Kafka has no lease: its leaders serve until they learn of a
-successor.
-"""
+"""How long the followers extend a lease, and what ends an extension early. PURE."""
 
 from collections.abc import Collection, Mapping
 from math import inf
 
-from ...protocol.api.metadata import MetadataResponse
-from ..raft.voters import majority_of
+from ....protocol.api.metadata import MetadataResponse
+from ...raft.voters import majority_of
 
 
 def extended_until_ms(

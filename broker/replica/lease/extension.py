@@ -1,4 +1,4 @@
-"""Keeps a broker leading while no controller answers, by the rules in `replica/lease.py`.
+"""Keeps a broker leading while no controller answers, by the `rules`.
 
 A follower that learns of a new leader simply stops fetching. To the old leader, that looks like a
 slow follower or a broken connection, so it would serve for another session timeout. During an
@@ -8,19 +8,19 @@ one of them knows a successor. A broker with a valid lease sends no such request
 
 import asyncio
 import logging
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import partial
 
-from ...protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
-from ...transport.connector import Connector
-from ..config.addresses import peer_listener
-from ..config.broker import BrokerConfig
-from ..controller.controller import Controller
-from ..peers.addresses import peer_address
-from ..peers.brokers import COORDINATION, Brokers
-from ..replica import lease
-from ..replica.manager import ReplicaManager
-from ..replica.partition import Partition
+from ....protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
+from ....transport.connector import Connector
+from ...config.addresses import peer_listener
+from ...config.broker import BrokerConfig
+from ...metadata.image import BrokerImage
+from ...peers.addresses import peer_address
+from ...peers.brokers import COORDINATION, Brokers
+from ..manager import ReplicaManager
+from ..partition import Partition
+from . import rules
 
 ASK_INTERVAL_S = 0.2
 MAX_ASKED_TOPICS = 100
@@ -29,20 +29,23 @@ log = logging.getLogger("minikafka.node")
 
 
 class LeaseExtension:
-    """Tells `ReplicaManager` how long the followers extend its lease, and when to stop early."""
+    """Tells the `Lease` how long the followers extend it, and when to end early.
+
+    `brokers` is the table in the metadata image, and `voters` returns the ids of the voters.
+    """
 
     def __init__(
         self,
         config: BrokerConfig,
-        controller: Controller,
+        brokers: Mapping[int, BrokerImage],
+        voters: Callable[[], Collection[int]],
         replicas: ReplicaManager,
         loop: asyncio.AbstractEventLoop,
         connector: Connector,
     ) -> None:
         self._config = config
-        self._controller = controller
+        self._voters = voters
         self._replicas = replicas
-        brokers = controller.image.brokers
         self._brokers = Brokers(
             config.node_id,
             lambda each: peer_address(each, brokers, config.routes, peer_listener(config)),
@@ -60,10 +63,10 @@ class LeaseExtension:
     def end_ms(self) -> float:
         """Return the monotonic time until which the fetches so far let this broker lead."""
         sessions = self._replicas.follower_sessions.by_follower
-        return lease.extended_until_ms(
+        return rules.extended_until_ms(
             self._config.node_id,
             {follower for follower, _ in self._in_sync_followers()},
-            self._controller.quorum.voters,
+            self._voters(),
             {follower: each.requested_ms for follower, each in sessions.items()},
             self._config.broker_session_timeout_ms,
         )
@@ -72,7 +75,7 @@ class LeaseExtension:
         """Ask the followers whenever the lease is extended; runs until it is cancelled."""
         try:
             while True:
-                await self._replicas.lease_extended.wait()
+                await self._replicas.lease.extended.wait()
                 for follower in {each for each, _ in self._in_sync_followers()} - self._asked:
                     self._ask(follower)
                 await asyncio.sleep(ASK_INTERVAL_S)
@@ -109,5 +112,5 @@ class LeaseExtension:
         self._asked.remove(follower)
         led = (each for each in missing if each.is_leader)
         epochs = {(each.topic_id, each.index): each.leader_epoch for each in led}
-        if response is not None and lease.shows_successor(response, self._config.node_id, epochs):
-            self._replicas.end_extension()
+        if response is not None and rules.shows_successor(response, self._config.node_id, epochs):
+            self._replicas.lease.end_extension()
