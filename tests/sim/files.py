@@ -1,21 +1,25 @@
 """The broker's `Files` on a simulated disk; only the threads of `flush` are replaced.
 
-A flush takes time for each file. The order of the files is random, because the real worker threads
-have no order either. After `hold()`, flushes wait until `release()` is called for them. With
-`is_instant`, a flush needs no event loop. While the disk hangs, flushes do not end.
+A flush takes `flush_s` for each file. In threads, FLUSH_THREADS files share that time, and end in
+random order. In the event loop, a slow flush blocks its process, but only after the current
+callback, which a simulation cannot interrupt.
+
+After `hold()`, flushes wait until `release()` is called for them. With `is_instant`, a flush needs
+no event loop. While the disk hangs, flushes in threads do not end.
 """
 
 import asyncio
 from collections.abc import Callable, Sequence
 from random import Random
 
-from minikafka.broker.log.files import File, Files, RunningFlush
+from minikafka.broker.log.files import FLUSH_THREADS, File, Files, RunningFlush
 from minikafka.broker.runtime.process import WallClock
 
 from .disk import SimulatedDisk
+from .process import PROCESS
 
 FLUSH_S = 0.001
-"""The simulated time to flush one file."""
+"""The time for which a fast disk flushes one file, and that between the ends of two flushes."""
 HANG_S = 0.1
 """The interval at which an endless flush checks whether the disk still hangs."""
 
@@ -71,16 +75,22 @@ class SimulatedFiles(Files):
         if self._is_held:
             self.held.append(asyncio.get_running_loop().create_future())
             await self.held[-1]
-        for file in self.shuffled(files):
+        for number, file in enumerate(self.shuffled(files)):
             if not self._is_instant:
-                await self._wait_for_disk(RunningFlush(has_records))
-            self.flush_now([file])
-        self.flush_now([])
+                wait_s = FLUSH_S if number % FLUSH_THREADS else self.flush_s
+                await self._wait_for_disk(RunningFlush(has_records), wait_s)
+            super().flush_now([file])
+        super().flush_now([])
 
-    async def _wait_for_disk(self, flush: RunningFlush) -> None:
+    def flush_now(self, files: Sequence[File | str]) -> None:
+        super().flush_now(files)
+        if files and self.flush_s > FLUSH_S and (process := PROCESS.get()) is not None:
+            process.block(len(files) * self.flush_s)
+
+    async def _wait_for_disk(self, flush: RunningFlush, wait_s: float) -> None:
         self._running.add(flush)
         try:
-            await asyncio.sleep(self.flush_s)
+            await asyncio.sleep(wait_s)
             while self.hangs(flush.has_records):
                 await asyncio.sleep(HANG_S)
         finally:
@@ -88,7 +98,11 @@ class SimulatedFiles(Files):
 
     def in_background(self, job: Callable[[], None]) -> None:
         """Run the job immediately, so that crashes are tested between all its operations."""
-        self._run(job)
+        outside = PROCESS.set(None)  # A thread does not block the event loop.
+        try:
+            self._run(job)
+        finally:
+            PROCESS.reset(outside)
 
     def shuffled(self, files: Sequence[File | str]) -> list[File | str]:
         """Return the files in random order."""

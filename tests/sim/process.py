@@ -39,6 +39,8 @@ class Process:
         self.context.run(PROCESS.set, self)
         self._loop = loop
         self._held: list[asyncio.Handle] = []
+        self._blocking_calls = 0
+        self._blocked_until_s = 0.0
         self._tasks: list[asyncio.Task[Any]] = []
         self._sweep_at = MIN_TASKS_TO_SWEEP
 
@@ -57,7 +59,7 @@ class Process:
         """Whether a callback of this process may run now."""
         if self.is_dead:
             return False
-        if self.is_paused:
+        if self.is_paused or self._blocking_calls:
             self._held.append(handle)
             return False
         return True
@@ -79,6 +81,17 @@ class Process:
         held, self._held = self._held, []
         for handle in held:
             self._loop._ready.append(handle)  # type: ignore[attr-defined]
+
+    def block(self, seconds: float) -> None:
+        """Delay all further callbacks, as a blocking system call in the current one would."""
+        self._blocking_calls += 1
+        self._blocked_until_s = max(self._blocked_until_s, self._loop.time()) + seconds
+        self._loop.call_at(self._blocked_until_s, self._unblock, context=NETWORK_CONTEXT)
+
+    def _unblock(self) -> None:
+        self._blocking_calls -= 1
+        if not (self._blocking_calls or self.is_paused):
+            self.resume()
 
     def end(self) -> None:
         """Run no more callbacks; the caller must also inform the network."""
