@@ -15,7 +15,9 @@ start of the leader epoch.
 Offsets and transactions never run ahead of the replicated log: their coordinator applies a change
 when its append is complete. Members of groups change at once, and their responses wait for the
 append (see docs/groups.md). If replication takes long, the client gets a timeout in time, and its
-change still applies later. While a shard loads, its coordinator answers no requests.
+change still applies later. Its retry writes again, and would be just as late with a slow follower.
+So a client waits longer if the last write was slow too. While a shard loads, its coordinator
+answers no requests.
 """
 
 import asyncio
@@ -42,6 +44,9 @@ READ_BYTES = 32 << 10
 """Number of bytes that are read at a time while a shard loads."""
 WRITE_TIMEOUT_MS = 5_000
 """How long a client waits for a change (Kafka's offsets.commit.timeout.ms)."""
+SLOW_WRITE_TIMEOUT_MS = 9_000
+"""The same after a slow write. A follower that needs much longer leaves the in-sync replicas. A
+member's heartbeats wait behind its commit, and the shortest session of common clients is 10 s."""
 NO_DEADLINE_MS = 2**53
 """Timeout of an append that is awaited until the replicas and the disk report its result, however
 late."""
@@ -80,6 +85,8 @@ class Shard(ABC):
         """Whether an append has an unknown result, so that the state must be loaded again."""
         self.is_resigned = False
         """Whether the leader epoch has ended, so that no more timers may start."""
+        self._is_slow = False
+        """Whether the last append that has ended was slow."""
         self._end_offset = partition.log.log_end_offset
         self._replayed_offset = 0
         self._replicas = replicas
@@ -131,8 +138,8 @@ class Shard(ABC):
         """Write records to the partition; call `done` with NONE after replication, or the error.
 
         `answer` gets the same result after that, or COORDINATOR_NOT_AVAILABLE after
-        WRITE_TIMEOUT_MS. With the id and epoch of a `producer`, the records belong to its
-        transaction.
+        WRITE_TIMEOUT_MS or SLOW_WRITE_TIMEOUT_MS. With the id and epoch of a `producer`, the
+        records belong to its transaction.
         """
         now_ms = self._clock.now_ms()
         builder = BatchBuilder(transactional=producer is not None)
@@ -141,8 +148,11 @@ class Shard(ABC):
         batch = builder.build() if producer is None else builder.build(0, *producer, 0)
         self._replicas.will_append(self.partition)
         appended = appending.append_internal(self.partition, memoryview(batch), now_ms)
+        began_ms = self._replicas.now_ms()
 
         def known(error: ErrorCode) -> None:
+            # A write waits for one or two flushes of a follower: the next may take twice as long.
+            self._is_slow = self._replicas.now_ms() - began_ms > WRITE_TIMEOUT_MS / 2
             result = self.partition.acks_outcome(appended)
             self.is_outdated |= result is ErrorCode.NOT_LEADER_OR_FOLLOWER
             done(error)
@@ -151,7 +161,8 @@ class Shard(ABC):
         self._replicas.finish_after_write(wait, NO_DEADLINE_MS)
         if answer is not None:
             wait = AppendWait(self.partition, appended, answer)
-            self._replicas.finish_after_write(wait, WRITE_TIMEOUT_MS)
+            timeout_ms = SLOW_WRITE_TIMEOUT_MS if self._is_slow else WRITE_TIMEOUT_MS
+            self._replicas.finish_after_write(wait, timeout_ms)
         # While received data is being handled, the append is settled at the end of that event; this
         # call then has nothing left to do.
         self._replicas.settle_soon()

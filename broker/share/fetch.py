@@ -43,6 +43,8 @@ from .state import SharePartitionKey
 
 OVERTIME_MS = 5_000
 """How much longer than `max_wait_ms` a fetch waits for the share coordinator."""
+SLOW_FETCH_MS = 25_000
+"""How long a whole fetch may last if that is slow; shorter than the request timeout of clients."""
 _TEMPORARY = (ErrorCode.REQUEST_TIMED_OUT, ErrorCode.INVALID_RECORD_STATE)
 """Errors of the share coordinator that clients do not expect from a fetch."""
 
@@ -67,6 +69,7 @@ class ShareFetch(ShareRequest):
         self._may_acquire = has_room and request.share_session_epoch != CLOSE_EPOCH
         self._is_due = request.max_wait_ms <= 0
         """Whether the fetch may no longer wait for records."""
+        self._began_ms = leader.replicas.now_ms()
         self._is_waiting = False
         self._has_news = False
         session.interrupt = self._interrupt
@@ -100,7 +103,7 @@ class ShareFetch(ShareRequest):
         if not self._is_over:
             self._is_waiting = True
             wait_ms = min(self._request.max_wait_ms, self._client.max_wait_ms)
-            self._set_timeout(OVERTIME_MS if self._is_due else wait_ms)
+            self._set_timeout(self._overtime_ms() if self._is_due else wait_ms)
             if self._session.accepts_while_waiting:
                 self._client.unblock()
 
@@ -114,7 +117,14 @@ class ShareFetch(ShareRequest):
             self._is_due = True
             self._try()
             if not self._is_over:
-                self._set_timeout(OVERTIME_MS)
+                self._set_timeout(self._overtime_ms())
+
+    def _overtime_ms(self) -> int:
+        # A fetch may wait for the current write, and then for its own. The next fetch would need
+        # another one, so with slow writes none would ever get a record.
+        if all(2 * each.last_write_ms < OVERTIME_MS for each in self._shares.values()):
+            return OVERTIME_MS
+        return max(self._began_ms + SLOW_FETCH_MS - self._leader.replicas.now_ms(), OVERTIME_MS)
 
     def _interrupt(self) -> None:
         """Acquire nothing any more, and stop waiting for records."""

@@ -135,6 +135,8 @@ class SharePartition:
         self._leader_epoch = partition.leader_epoch
         self._state_epoch = 0
         self._config = self._parts.group_config(key.group_id)
+        self.last_write_ms = 0
+        """How long the share coordinator took for the last write."""
         self._confirmed_ticket = self._wanted_ticket = 0
         self._unconfirmed: list[tuple[int, Callable[[ErrorCode], None]]] = []
         self._timer: asyncio.TimerHandle | None = None
@@ -407,7 +409,9 @@ class SharePartition:
         """Load the state, and write until all is stored. After an error, `_storing` stays set."""
         while self._must_store():
             ticket, is_loading = self._host.take_ticket(), self.window is None
+            began_ms = self._now_ms()
             error = await (self._load() if self.window is None else self._write(self.window))
+            self.last_write_ms = self._now_ms() - began_ms
             if error:
                 self._fail(_as_seen_by_members(error))
                 return
