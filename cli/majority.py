@@ -10,10 +10,11 @@ from contextlib import suppress
 from typing import Final
 
 from ..client.admin import AdminClient, BrokerAddress
-from ..client.errors import KafkaError
+from ..client.errors import KafkaError, KafkaTimeout
 from ..client.network.retry_log import is_client_delayed
 from ..client.network.retry_warnings import is_unavailability
 from ..transport.connector import Connector
+from ..transport.errors import remedy_for
 
 CHECK_S: Final = 1.0
 PAUSE_S: Final = 4.0
@@ -59,23 +60,28 @@ async def _lost_majority(servers: str, connector: Connector) -> str:
             bootstrap_servers=servers, connector=connector, request_timeout_ms=CONTROLLER_TIMEOUT_MS
         ) as admin:
             nodes = (await admin.describe_cluster(include_fenced_brokers=True)).brokers
-            are_up = await asyncio.gather(*(_responds(connector, each) for each in nodes))
-            down = [f"node {e.id}" for e, is_up in zip(nodes, are_up, strict=True) if not is_up]
-            if down and any(are_up) and await _is_controller_silent(admin):
+            errors = await asyncio.gather(*(_error_of(connector, each) for each in nodes))
+            are_silent = {
+                f"node {node.id}": isinstance(error, KafkaTimeout)
+                for node, error in zip(nodes, errors, strict=True)
+                if error is not None
+            }
+            if are_silent and None in errors and await _is_controller_silent(admin):
                 return (
                     f"{NO_CONTROLLER}, and electing one needs a majority of the voters. Only "
-                    f"{sum(are_up)} of {len(nodes)} nodes can be reached: start {', '.join(down)}"
+                    f"{errors.count(None)} of {len(nodes)} nodes can be reached: "
+                    + remedy_for(are_silent)
                 )
     return ""
 
 
-async def _responds(connector: Connector, node: BrokerAddress) -> bool:
+async def _error_of(connector: Connector, node: BrokerAddress) -> KafkaError | None:
     try:
         connection = await connector.connect(node.host, node.port, timeout_ms=NODE_TIMEOUT_MS)
-    except KafkaError:
-        return False
+    except KafkaError as error:
+        return error
     connection.abort("the check has ended")
-    return True
+    return None
 
 
 async def _is_controller_silent(admin: AdminClient) -> bool:

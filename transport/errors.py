@@ -1,5 +1,6 @@
 """The errors of connections. A running client retries after CannotConnect and KafkaTimeout."""
 
+from collections.abc import Mapping
 from typing import Final
 
 from ..protocol.errors import ErrorCode, KafkaError, error_class
@@ -82,3 +83,16 @@ class HungUpAfterTls(CannotConnect, ClientCertificateRejected):
 
     It wants a client certificate, or it is a proxy whose broker is down, so a retry may help.
     """
+
+
+def remedy_for(are_silent: Mapping[str, bool]) -> str:
+    """Return what to do about nodes that cannot be reached, given by their names.
+
+    A node that refuses connections has stopped. One that is *silent* may be running slowly, so the
+    advice to start it could be wrong.
+    """
+    stopped = ", ".join(name for name, is_silent in are_silent.items() if not is_silent)
+    silent = ", ".join(name for name, is_silent in are_silent.items() if is_silent)
+    steps = [f"start {stopped}"] if stopped else []
+    steps += [f"check whether {silent} may be off, cut off or overloaded"] if silent else []
+    return ", and ".join(steps)

@@ -343,13 +343,14 @@ check_chapter(9)
 |---|---|
 | `see_epoch` | `broker/raft/raft.py::Raft._handle_message` |
 | `on_timeout` | `broker/raft/raft.py::Raft._start_pre_vote` |
-| `on_vote_request`, `is_up_to_date` | `broker/raft/raft.py::Raft._handle_vote_request` |
+| `on_vote_request` | `broker/raft/raft.py::Raft._handle_vote_request` |
+| `is_up_to_date` | `broker/raft/raft.py::Raft._may_support` |
 | `on_vote` | `broker/raft/raft.py::Raft._handle_vote_response` |
 | `on_fetch` | `broker/raft/leader.py::Leader.handle_fetch` |
 | `on_records` | `broker/raft/raft.py::Raft._handle_fetch_response` |
 | `commit_offset` | `broker/raft/leader.py::Leader._advance_high_watermark` |
 
-Put your file beside two of them, and find each of your conditions:
+Put your file beside three of them, and find each of your conditions:
 """
 
 # %%
@@ -359,6 +360,7 @@ from minikafka.broker.raft.leader import Leader
 from minikafka.broker.raft.raft import Raft
 
 print(getsource(Raft._handle_vote_request))
+print(getsource(Raft._may_support))
 print(getsource(Leader._advance_high_watermark))
 
 # %% [markdown]

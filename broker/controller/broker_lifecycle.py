@@ -54,6 +54,7 @@ from ..metadata.records import (
     BrokerUnregistered,
     TopicDeleted,
 )
+from ..raft.messages import NO_NODE
 from ..raft.records import MetadataRecord
 from ..runtime.step_type import Steps
 from ..runtime.tasks import guarded, start_task
@@ -79,6 +80,8 @@ from .topics import NewTopic, create_internal_topic, create_topic
 
 RETRY_S = 0.5
 """Time after which a failed change of a broker's state is requested again."""
+HEARTBEAT_WAIT_S = 0.25
+"""Maximum time for which the response to a heartbeat waits for the changes that it has caused."""
 
 
 class BrokerLifecycle:
@@ -89,6 +92,8 @@ class BrokerLifecycle:
         self._live = live
         self._node_id = node_id
         self._liveness: Liveness | None = None
+        self._predecessor_id = NO_NODE
+        """The previous controller, unless its process is known to have ended."""
         self._clocks = Clocks()
         self._fencing_timer: asyncio.TimerHandle | None = None
         self._balancing_timer: asyncio.TimerHandle | None = None
@@ -119,8 +124,11 @@ class BrokerLifecycle:
         self._liveness = Liveness(self._live.config.broker_session_timeout_ms)
         image = self._controller.image
         offset = self._controller.committed_offset - 1
+        ended = self._controller.take_ended_voters()
+        is_known = image.former_controller_id in (self._node_id, *ended)
+        self._predecessor_id = NO_NODE if is_known else image.former_controller_id
         for broker_id, broker in sorted(image.brokers.items()):
-            is_lost = broker_id == image.former_controller_id != self._node_id
+            is_lost = broker_id in (self._predecessor_id, *ended)
             self._open_session(self._liveness, broker, offset, is_lost=is_lost)
         self._schedule_fencing()
         self._schedule_balancing()
@@ -180,10 +188,9 @@ class BrokerLifecycle:
         self._schedule_fencing()
         self._controller.replica_limits.by_broker[request.broker_id] = request.max_replicas
         cluster_time_ms = self._compare_clock(request)
-        for change in changes:
-            await self._commit_change(change)
-        await self._execute_if_needed(partial(complete_registration, beat=request))
-        await self._execute_if_needed(partial(upgrade_format, voter_ids=self._controller.voters))
+        # The broker sends no heartbeat while it waits, so a slow commit would use up its session.
+        committing = self._start_task(self._commit_heartbeat(request, changes), "a heartbeat")
+        await asyncio.wait([committing], timeout=HEARTBEAT_WAIT_S)
         # Meanwhile the broker may have registered again, or another controller may have taken over.
         if liveness is not self._liveness:
             return _refusal(ErrorCode.NOT_CONTROLLER)
@@ -192,6 +199,12 @@ class BrokerLifecycle:
             return _refusal(error_code)
         response = liveness.heartbeat_response(request, leads=self._leads_any(request))
         return replace(response, cluster_time_ms=cluster_time_ms)
+
+    async def _commit_heartbeat(self, beat: Heartbeat, changes: list[StateChange]) -> None:
+        for change in changes:
+            await self._commit_change(change)
+        await self._execute_if_needed(partial(complete_registration, beat=beat))
+        await self._execute_if_needed(partial(upgrade_format, voter_ids=self._controller.voters))
 
     def _compare_clock(self, beat: Heartbeat) -> int | None:
         """Note the clock of a broker, and return `HeartbeatAnswer.cluster_time_ms`."""
@@ -345,6 +358,8 @@ class BrokerLifecycle:
     def _fence_expired(self) -> None:
         if self._liveness is None:
             return
+        if self._controller.quorum.has_heard_from(self._predecessor_id):
+            self._liveness.note_sign_of_life(self._predecessor_id)
         # Timers may fire slightly early; sessions that have not expired yet are then kept.
         for change in self._liveness.tick(_now_ms()):
             self._start_task(self._commit_change(change), f"fencing broker {change.broker_id}")
@@ -385,10 +400,11 @@ class BrokerLifecycle:
             lambda image: balance(image, self._live.config, log_ends, full)
         )
 
-    def _start_task(self, work: Coroutine[Any, Any, None], purpose: str) -> None:
+    def _start_task(self, work: Coroutine[Any, Any, None], purpose: str) -> asyncio.Task[None]:
         task = start_task(work, purpose)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
+        return task
 
 
 def _response(result: CommandResult, response: Callable[[Any], Any]) -> Any:

@@ -10,15 +10,22 @@
     unfenced             a heartbeat that wants to leave                        leaving
     unfenced, leaving    no heartbeat for 6 s (`broker.session.timeout.ms`)     fenced
                          no heartbeat for 1 s after its connection closed       fenced
-                         no heartbeat for 1 s after it was the controller       fenced
+                         silent for 1 s after it was the controller             fenced
+                         no heartbeat for 1 s after it refused a connection     fenced
     leaving              a heartbeat, and it leads nothing: it may go           fenced
     any                  another incarnation of it is registered                fenced
 
 `Liveness` is a state machine (see docs/architecture.md) with one effect: `StateChange`, a change
 to be committed. The state of a broker is part of the metadata and changes when the record is
 committed, on every node. The sessions exist only in the active controller. A new controller does
-not know the times of earlier heartbeats, so it gives every broker a full session, except its
-predecessor: that has probably died, and gets the short session of a broker whose connection closed.
+not know the times of earlier heartbeats, so it gives every broker a full session. Two kinds get the
+short session of a broker whose connection closed:
+
+- A voter that has refused a connection during the election. Its process has ended. With a full
+  session from each new controller, it might never be fenced while controllers keep changing.
+- The previous controller, which has probably died. If it fetches the metadata log, it is only slow,
+  and its session gets the full length. That does not hold after a refusal: a new process is
+  fetching then.
 
 Invariants:
 
@@ -125,7 +132,7 @@ class Liveness:
         `offset` is that of the latest record in the metadata.
 
         `never_expires` is for a node that was started alone, which sends no heartbeats. `is_lost`
-        is for the previous controller.
+        makes the session short.
         """
         timeout_ms = CLOSED_SESSION_MS if is_lost else self._session_timeout_ms
         self._sessions[broker.broker_id] = _Session(
@@ -137,6 +144,11 @@ class Liveness:
             heard_ms=now_ms,
             fenced_at=offset,
         )
+
+    def note_sign_of_life(self, broker_id: int) -> None:
+        """Give a session its full length, because the broker's process is known to run."""
+        if (session := self._sessions.get(broker_id)) is not None and session.connection is None:
+            session.until_ms = max(session.until_ms, session.heard_ms + self._session_timeout_ms)
 
     def forget(self, broker_id: int) -> None:
         """Remove the session of a broker that was unregistered."""

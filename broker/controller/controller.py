@@ -39,7 +39,7 @@ from ..metadata.records import TopicCreated, TopicDeleted
 from ..metadata.snapshot import Snapshot
 from ..metadata.snapshot_file import SnapshotFile
 from ..raft.driver import RaftDriver
-from ..raft.link import ControllerUnavailable
+from ..raft.link import MIN_SILENCE_S, ControllerUnavailable
 from ..raft.messages import (
     NO_NODE,
     ProposalOutcome,
@@ -380,14 +380,18 @@ class Controller:
     async def request_decision(self, request: Any, timeout_ms: int) -> Any:
         """Like `send_request`, but keep waiting after the timeout while the controller is there.
 
-        Its disk may be slow, and a second request would only queue up behind the first one.
+        Its disk may be slow, and a second request would only queue up behind the first one. A slow
+        node often misses its leader for a moment, so only a longer silence ends the wait.
         """
         epoch = self.epoch
 
         def steps_s() -> Iterator[float]:
-            yield timeout_ms / 1000
-            while self.has_leader and self.epoch == epoch:
+            waited_s = heard_s = 0.0
+            while waited_s < timeout_ms / 1000 or waited_s < heard_s + MIN_SILENCE_S:
                 yield DECISION_CHECK_S
+                waited_s += DECISION_CHECK_S
+                if self.has_leader and self.epoch == epoch:
+                    heard_s = waited_s
 
         try:
             return await wait_in_steps(self.send_request(request, MAX_DECISION_MS), steps_s())
@@ -481,9 +485,9 @@ class Controller:
         if self._cluster_exists and self.leader_id == NO_NODE and not self._log.end_offset:
             return (
                 f"this node is empty, and the other nodes of cluster {self.cluster_id} have no "
-                "controller. Start the voters that still have their data; if half or more have "
-                "lost it, see `minikafka recover-quorum --help`. For a new cluster, stop all nodes "
-                "and empty all directories"
+                "controller yet. They need a majority of the voters that still have their data; if "
+                "half or more have lost it, see `minikafka recover-quorum --help`. For a new "
+                "cluster, stop all nodes and empty all directories"
             )
         return peers.blocked_by(self.leader_id)
 
@@ -491,6 +495,13 @@ class Controller:
     def peer_errors(self) -> Mapping[str, ControllerUnavailable]:
         """The last error of each voter that does not respond."""
         return {} if self._peers is None else self._peers.errors
+
+    def take_ended_voters(self) -> set[int]:
+        """Return the voters whose processes were found dead during this election, only once."""
+        if self._peers is None:
+            return set()
+        ended, self._peers.refused = self._peers.refused, set()
+        return ended
 
     def fail_if_foreign(self) -> None:
         """Fail if the configured nodes belong to another cluster; called while the node starts."""
@@ -739,7 +750,7 @@ class Controller:
             for listener in self.on_resigned:
                 listener()
         if self._peers is not None and self.leader_id in self._peers.voters:
-            self._peers.note_leader(self.epoch)
+            self._peers.note_leader(self.epoch, self.leader_id)
         self._notify_waiters()
 
     def _admit_voter(self, node: ReplicaKey) -> None:

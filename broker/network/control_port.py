@@ -42,7 +42,6 @@ from ...protocol.control import (
     DescribeWindows,
     Event,
     Events,
-    Forward,
     Hello,
     LinkReport,
     Proof,
@@ -97,8 +96,8 @@ FRAME_TIMEOUT_S = 10.0
 """Maximum time between the size of a request and its last byte."""
 ANSWER_TIMEOUT_S = 30.0
 """Maximum time for the peer to receive a response."""
-HANDLING_TIMEOUT_S = 30.0
-"""Maximum time to handle a node's request; longer than the requests that wait for new data."""
+HANDLING_TIMEOUT_S = MAX_DECISION_MS / 1000
+"""Maximum time to handle a node's request: as long as that node may wait for a slow controller."""
 MAX_SHOWN_ID = 256
 KNOWN: Known = {
     **REQUESTS,
@@ -384,7 +383,7 @@ def _refuse_cluster(
 
     The user may have created two clusters by mistake.
     """
-    if node is not None:
+    if node is not None and context.cluster_id:  # A new node may learn its id after the others.
         own, peer = context.cluster_id, peer_name(node)
         access.warn(
             "rejected node %s: it belongs to cluster %r, but this node to cluster %r",
@@ -411,14 +410,12 @@ async def _handle_node_request(
         if connection is not None:
             context.problems.rejected(peer_host(connection), refused.message)
         return refused
-    # A client's request has the client's time limit, which may be longer.
-    timeout_s = MAX_DECISION_MS / 1000 if isinstance(request, Forward) else HANDLING_TIMEOUT_S
     try:
-        async with asyncio.timeout(timeout_s):
+        async with asyncio.timeout(HANDLING_TIMEOUT_S):
             return await context.controller.handle_request(request, connection)
     except TimeoutError:
         name = type(request).__name__
-        return Refused("REQUEST_TIMED_OUT", f"{name} took longer than {timeout_s:.0f} s")
+        return Refused("REQUEST_TIMED_OUT", f"{name} took longer than {HANDLING_TIMEOUT_S:.0f} s")
 
 
 async def describe_segments(

@@ -45,6 +45,7 @@ from ..controller.producer_ids import ProducerIds
 from ..metadata.live_config import LiveConfig
 from ..metadata.records import BrokerRegistered, BrokerState
 from ..peers.addresses import peer_address
+from ..raft.link import NoAnswerInTime
 from ..raft.messages import NO_NODE
 from ..raft.peers import CannotJoinCluster
 from ..replica import disk_watch
@@ -121,8 +122,8 @@ class BrokerSession:
         """Whether to send no heartbeats, so that the controller fences this broker."""
         self._on_lease = on_lease
         """Called when the controller has renewed this broker's lease."""
-        self._is_answered = False
-        """Whether the controller has responded to the last request."""
+        self._is_renewed = False
+        """Whether the last heartbeat has renewed the lease."""
         self._last_response_s = 0.0
         self._lacked_offset, self._silent_until_s = 0, 0.0
         """The end of the committed metadata that did not fit, and of the pause that followed."""
@@ -230,8 +231,8 @@ class BrokerSession:
             await asyncio.sleep(LEAVING_HEARTBEAT_INTERVAL_S)
             return
         # A fenced broker reports soon that it has caught up, so that it is unfenced. After a lost
-        # connection, the controller waits only a second for the next heartbeat.
-        is_urgent = self.is_fenced or not self._is_answered
+        # connection or an election, the controller may wait only a second for the next heartbeat.
+        is_urgent = self.is_fenced or not self._is_renewed
         interval_s = self._config.broker_heartbeat_interval_ms / 1000
         with suppress(TimeoutError):
             async with asyncio.timeout(RETRY_S if is_urgent else interval_s):
@@ -254,6 +255,7 @@ class BrokerSession:
             reading.time_ms if reading else None,
             self._max_replicas,
         )
+        self._is_renewed = False
         answer = await self._ask(beat)
         match answer:
             case HeartbeatAnswer(is_fenced, may_leave, cluster_time_ms):
@@ -262,6 +264,7 @@ class BrokerSession:
                 if not is_fenced:
                     timeout_ms = self._config.broker_session_timeout_ms
                     self.lease_end_ms = int(sent_s * 1000) + timeout_ms
+                    self._is_renewed = True
                     self._on_lease(self)
                 if may_leave:
                     self._is_free_to_stop = True
@@ -278,12 +281,13 @@ class BrokerSession:
     async def _ask(self, request: RegisterBroker | Heartbeat) -> object:
         """Send a request to the active controller; return the response, None if there is none."""
         timeout_ms = self._config.broker_session_timeout_ms // 4
+        # A registration waits for its commit, and a second one would wait behind the first.
+        is_slow = isinstance(request, RegisterBroker)
+        send = self._controller.request_decision if is_slow else self._controller.send_request
         try:
-            answer = await self._controller.send_request(request, timeout_ms)
+            answer = await send(request, timeout_ms)
         except ControllerUnavailable:
-            self._is_answered = False
             return None
-        self._is_answered = True
         self._last_response_s = asyncio.get_running_loop().time()
         return answer
 
@@ -383,7 +387,8 @@ class ClusterMember:
         status = StatusLog(controller.image, self._config.node_id)
         while True:
             now_s = self._loop.time()
-            missing = () if controller.has_leader else controller.peer_errors.keys()
+            errors = {} if controller.has_leader else controller.peer_errors
+            missing = {name: isinstance(each, NoAnswerInTime) for name, each in errors.items()}
             for level, text in (
                 *status.majority(now_s, len(controller.voters), missing),
                 *status.other_nodes(now_s),
@@ -537,7 +542,7 @@ class ClusterMember:
 
     async def _ask(self, request: AlterPartition) -> AlteredPartitions | Refused | None:
         try:
-            return await self._controller.send_request(
+            return await self._controller.request_decision(
                 request, self._config.broker_session_timeout_ms
             )
         except ControllerUnavailable:

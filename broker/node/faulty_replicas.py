@@ -130,7 +130,7 @@ class FaultyReplicas:
         self._counts_as_full |= is_full
         request = ReportFaults(self._node_id, self._broker_epoch(), is_full, replicas)
         with suppress(ControllerUnavailable, TimeoutError):
-            answer = await self._controller.send_request(request, TIMEOUT_MS)
+            answer = await self._controller.request_decision(request, TIMEOUT_MS)
             if isinstance(answer, Done):
                 self._counts_as_full = is_full
                 async with asyncio.timeout(TIMEOUT_MS / 1000):

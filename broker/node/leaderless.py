@@ -145,7 +145,7 @@ class LeaderlessPartitions:
                     request = ReportLogEnds(
                         self._node_id, self._broker_epoch(), ends, has_waited, are_torn, details
                     )
-                    await self._controller.send_request(request, TIMEOUT_MS)
+                    await self._controller.request_decision(request, TIMEOUT_MS)
 
 
 def _end_of(replica: Partition) -> tuple[int, int] | None:

@@ -9,11 +9,12 @@
 one line at its start and one at its end, and a warning every REMIND_S while it lasts.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator, Mapping
 from logging import INFO, WARNING
 from typing import Final
 
 from ...protocol.lazy_dataclass import dataclass
+from ...transport.errors import remedy_for
 from ..metadata.image import Image
 from ..raft.voters import majority_of
 
@@ -84,8 +85,11 @@ class StatusLog:
             if in_sync and all(in_sync):
                 yield INFO, f"node {node_id} has caught up: all its replicas are in sync"
 
-    def majority(self, now_s: float, voters: int, missing: Collection[str]) -> Iterator[Line]:
-        """Report a lost majority; `missing` names the silent voters while there is no leader."""
+    def majority(self, now_s: float, voters: int, missing: Mapping[str, bool]) -> Iterator[Line]:
+        """Report a lost majority.
+
+        While there is no leader, `missing` has the voters that do not respond, as for `remedy_for`.
+        """
         reachable, needed = voters - len(missing), majority_of(voters)
         if not missing or reachable >= needed:
             if self._no_majority is not None and self._no_majority.has_warned:
@@ -96,7 +100,7 @@ class StatusLog:
         if self._no_majority.take_warning(now_s):
             text = (
                 f"there is no controller: {reachable} of {voters} voters "
-                f"{'is' if reachable == 1 else 'are'} reachable, and a majority needs {needed}. "
-                f"Start {', '.join(sorted(missing))}, or check the network"
+                f"{'is' if reachable == 1 else 'are'} reachable, and a majority needs {needed}: "
+                + remedy_for(dict(sorted(missing.items())))
             )
             yield WARNING, text

@@ -6,8 +6,9 @@
     write finished       ──>  then              ──┤         ├──> Commit: call `on_commit`
     proposal             ──>  propose           ──┘         └──> ProposalResult: end `propose`
 
-After each event, one timer is set to the next deadline of the state machine. A new request to a
-node replaces an unanswered one of the same kind, whose response would no longer count.
+After each event, one timer is set to the next deadline of the state machine. A late response may
+still count, so a request to a node waits until the last one of its kind has ended. Only the latest
+waiting request is sent then.
 
 If the disk is full, the write has not happened, and the state machine continues. The node exits
 (`on_failure`) if the disk fails, or if committed records would have to be truncated. A damaged
@@ -38,6 +39,7 @@ from .messages import (
     Effect,
     ProposalOutcome,
     ProposalResult,
+    RaftFetchRequest,
     RaftFetchResponse,
     ReplicaKey,
     Request,
@@ -50,7 +52,7 @@ from .messages import (
 )
 from .metadata_log import MetadataLog
 from .quorum_state import QuorumState
-from .raft import Raft, State
+from .raft import Event, Raft, State
 from .raft_log import RaftError, RaftLog
 from .records import ClusterCreated, MetadataRecord, VoterPinned, VoterRemoved, decode_only
 from .timeouts import Timeouts
@@ -59,6 +61,8 @@ from .voters import NO_DISK
 RESPONSE_TIMEOUT_S = 5.0
 """Minimum time after which a request of another node is dropped. The state machine does not respond
 to a request for a vote while its disk is full or busy."""
+READ_MS = 5
+"""Time in which a process that was paused reads the messages that have arrived meanwhile."""
 log = logging.getLogger("minikafka.controller")
 SendToNode = Callable[[int, Request, Callable[[], None]], Awaitable[Response | None]]
 """Sends a request to a node. Returns None if it is lost; raises ControllerUnavailable if the node
@@ -104,8 +108,10 @@ class RaftDriver:
         self._send_to_node: SendToNode
         self._loop: asyncio.AbstractEventLoop
         self._timer: asyncio.TimerHandle | None = None
+        self._deadline_ms: int | None = None
         self._writing: asyncio.Task[None] | None = None
         self._sent: dict[tuple[int, type], asyncio.Task[None]] = {}
+        self._unsent: dict[tuple[int, type], SendRequest] = {}
         self._proposals: dict[asyncio.Future[ProposalResult], None] = {}
         self._is_closed = False
 
@@ -172,6 +178,10 @@ class RaftDriver:
         """Return whether `node` is a voter, with the disk that is recorded for it."""
         return self._raft is not None and self._raft.has_vote(node)
 
+    def has_heard_from(self, voter_id: int) -> bool:
+        """Return whether this node leads, and a voter has fetched from it in this epoch."""
+        return self._raft is not None and self._raft.has_heard_from(voter_id)
+
     def can_replace_voter(self, node: ReplicaKey) -> bool:
         """Return whether this node leads, and may give the vote of an id to the disk of `node`."""
         return self._raft is not None and self._raft.can_replace_voter(node, self._now_ms())
@@ -222,7 +232,7 @@ class RaftDriver:
         if self._raft is None or self._is_closed:
             return None
         response: asyncio.Future[Response] = self._loop.create_future()
-        self._handle(partial(self._raft.receive_request, response, request))
+        self._handle_message(request, partial(self._raft.receive_request, response, request))
         try:
             async with asyncio.timeout(self._response_timeout_s):
                 return await response
@@ -270,7 +280,7 @@ class RaftDriver:
     def _now_ms(self) -> int:
         return int(self._loop.time() * 1000)
 
-    def _handle(self, event: Callable[[int], list[Effect]]) -> None:
+    def _handle(self, event: Event) -> None:
         """Pass an event to the state machine, perform its effects and set the timer."""
         raft = self._raft
         if raft is None or self._is_closed:
@@ -290,6 +300,10 @@ class RaftDriver:
                 )
             self.on_leader_change()
         self._set_timer(raft.deadline_ms())
+
+    def _handle_message(self, message: Request | Response, event: Event) -> None:
+        is_fetch = isinstance(message, RaftFetchRequest | RaftFetchResponse)
+        (self._handle if is_fetch else self._handle_after_fetches)(event)
 
     def _perform(self, effects: list[Effect]) -> None:
         while effects and not self._is_closed:
@@ -311,6 +325,8 @@ class RaftDriver:
     async def _write(self, effect: SaveVote | Append | Truncate) -> None:
         try:
             match effect:
+                case SaveVote(is_trial=True):
+                    self.state.try_saving(self._log)
                 case SaveVote(vote):
                     await self.state.save_vote(vote, self._log)
                 case Append(batches):
@@ -339,10 +355,13 @@ class RaftDriver:
 
     def _send(self, effect: SendRequest) -> None:
         kind = (effect.to, type(effect.request))
-        if (older := self._sent.get(kind)) is not None:
-            older.cancel()
-        task = start_task(self._await_response(effect), "a request of Raft")
-        self._sent[kind] = task
+        self._unsent[kind] = effect
+        if kind not in self._sent or self._sent[kind].done():
+            self._sent[kind] = start_task(self._send_in_turn(kind), "a request of Raft")
+
+    async def _send_in_turn(self, kind: tuple[int, type]) -> None:
+        while (effect := self._unsent.pop(kind, None)) is not None:
+            await self._await_response(effect)
 
     async def _await_response(self, effect: SendRequest) -> None:
         raft = self._raft
@@ -355,7 +374,8 @@ class RaftDriver:
             self._handle(partial(raft.request_failed, effect.number))
         else:
             if response is not None:
-                self._handle(partial(raft.receive_response, effect.number, response))
+                event = partial(raft.receive_response, effect.number, response)
+                self._handle_message(response, event)
 
     def _respond(
         self, handle: "asyncio.Future[Response]", response: Response, read: tuple[int, int] | None
@@ -378,9 +398,23 @@ class RaftDriver:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
+        self._deadline_ms = deadline_ms
         if deadline_ms is not None and self._raft is not None:
-            tick = partial(self._handle, self._raft.tick)
+            tick = partial(self._handle_after_fetches, self._raft.tick)
             self._timer = self._loop.call_at(deadline_ms / 1000, guarded(tick, "the timer of Raft"))
+
+    def _handle_after_fetches(self, event: Event) -> None:
+        """Handle a timeout or a step of an election; after a pause, read the waiting fetches first.
+
+        They show that the other nodes have not been silent. Those from before a long pause prove
+        nothing, and must not keep a replaced leader from resigning.
+        """
+        late_ms = 0 if self._deadline_ms is None else self.elapsed_ms(self._deadline_ms)
+        if READ_MS < late_ms < self._timeouts.check_quorum_ms:
+            handle = guarded(partial(self._handle, event), "an event of Raft")
+            self._loop.call_later(READ_MS / 1000, handle)
+        else:
+            self._handle(event)
 
     def _fail(self, error: Exception) -> None:
         """Stop sending messages and report the error, after which the node exits."""

@@ -99,6 +99,8 @@ class Leader:
         self._first_offset = log.end.offset
         self._match_offsets = dict.fromkeys(others, 0)
         self._last_fetch_ms = dict.fromkeys(self._match_offsets, now_ms)
+        self.followers: set[int] = set()
+        """The voters that have fetched in this epoch."""
         self.progress: dict[ReplicaKey, FetchProgress] = {}
         """Replication progress of all nodes that fetched recently, for reports."""
         self._delayed: dict[ReplicaKey, DelayedFetch] = {}
@@ -177,6 +179,7 @@ class Leader:
         sender, end = request.sender, request.end
         if is_voter:
             self._last_fetch_ms[sender.node_id] = now_ms
+            self.followers.add(sender.node_id)
             if self._is_handing_over(now_ms):
                 self._sent_away.add(sender.node_id)
                 return [SendResponse(handle, RaftFetchResponse(self._epoch, self._me, NO_NODE))]

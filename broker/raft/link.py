@@ -10,14 +10,14 @@ One request is sent at a time, and the others wait. An error closes the connecti
 it is unknown whether the other node has executed the request.
 
 A secured connection takes five round trips to open. If they all had to fit into the timeout of one
-request, slow nodes would close each connection just before it is usable. So a handshake or an
-exchange continues after its request has timed out or was cancelled, and the next request waits for
-it. A late response is discarded. The connection closes only if a round trip takes over GRACE_S.
+request, slow nodes would close each connection just before it is usable. So a timeout limits the
+other node's *silence*: it restarts with each round trip, and with each part of a long response.
+Pauses of this node's own process hardly count, because the response may be waiting to be read.
 """
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Iterator
 from random import Random
 from typing import Any, TypeVar
 
@@ -35,11 +35,14 @@ from ...transport.addresses import Address, format_address
 from ...transport.connector import Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed
+from ...transport.timeouts import wait_in_steps
 from .messages import RaftFetchResponse, VoteResponse
 
 CONNECT_MS = 10_000
-GRACE_S = 2.0
-"""The time for each round trip of a request that has timed out or was cancelled."""
+MIN_SILENCE_S = 2.0
+"""A request with a shorter timeout waits this long too: a new connection would not be faster."""
+SILENCE_STEP_S = 0.25
+"""Silence is counted in steps, and a pause of this process counts as one."""
 FIRST_BACKOFF_S = 0.05
 LONGEST_BACKOFF_S = 1.0
 MAX_IDLE_S = 30.0
@@ -80,8 +83,8 @@ class Link:
         """The cluster id of the last frame that was received."""
         self._lock = asyncio.Lock()
         self._work: asyncio.Task[Any] | None = None
-        """The latest handshake or exchange, which may outlast its request."""
-        self._grace_end_s = 0.0
+        """The handshake and the exchange of the latest request, for `close` to cancel."""
+        self._silent_s = 0.0
         self._connection: ControlConnection | None = None
         self._voters = Voters(0, ())
         self._used_s = 0.0
@@ -94,34 +97,25 @@ class Link:
     ) -> Any:
         """Send a request and return the response, maybe Refused; raises ControllerUnavailable.
 
-        With `on_progress`, each part of a long response calls it, and restarts the timeout.
+        The timeout also limits the wait for earlier requests. `on_progress` is called for each part
+        of a long response.
         """
-        limit, is_waiting = asyncio.timeout(timeout_ms / 1000), True
 
         def note_progress() -> None:
-            if on_progress is not None and is_waiting and not limit.expired():
-                limit.reschedule(asyncio.get_running_loop().time() + timeout_ms / 1000)
+            self._silent_s = 0.0
+            if on_progress is not None:
                 on_progress()
 
-        try:
-            async with limit, self._lock:
-                await self._connect()
-                return await self._with_grace(self._exchange(request, note_progress))
-        except TimeoutError:
-            name = message_type(request)
-            message = f"{self} did not answer {name} within {timeout_ms} ms"
-            raise NoAnswerInTime(message) from None
-        finally:
-            is_waiting = False
+        async def exchange() -> Any:
+            await self._connect()
+            return await self._exchange(request, note_progress)
+
+        return await self._in_turn(exchange, message_type(request), timeout_ms)
 
     async def get_voters(self, timeout_ms: int) -> Voters:
         """Return the voters that the other node has configured; raises ControllerUnavailable."""
-        try:
-            async with asyncio.timeout(timeout_ms / 1000), self._lock:
-                await self._connect()
-                return self._voters
-        except TimeoutError:
-            raise NoAnswerInTime(f"{self} did not answer within {timeout_ms} ms") from None
+        await self._in_turn(self._connect, message_type(WhoVotes()), timeout_ms)
+        return self._voters
 
     @property
     def their_cluster_id(self) -> str:
@@ -143,11 +137,32 @@ class Link:
             self._connection.close()
             self._connection = None
 
+    async def _in_turn(
+        self, work: Callable[[], Awaitable[Message]], name: str, timeout_ms: int
+    ) -> Message:
+        """Do the work of a request after that of earlier ones, while the other node answers."""
+        limit_s = max(timeout_ms / 1000, MIN_SILENCE_S)
+        try:
+            async with asyncio.timeout(limit_s) as waiting, self._lock:
+                waiting.reschedule(None)
+                self._work = asyncio.ensure_future(work())
+                return await wait_in_steps(self._work, self._steps_s(limit_s))
+        except TimeoutError:
+            raise NoAnswerInTime(f"{self} did not answer {name} within {limit_s:g} s") from None
+        except asyncio.CancelledError:
+            if (caller := asyncio.current_task()) is not None and caller.cancelling():
+                raise
+            raise ControllerUnavailable(f"the connection to {self} was closed") from None
+
+    def _steps_s(self, limit_s: float) -> Iterator[float]:
+        self._silent_s = 0.0
+        while self._silent_s < limit_s:
+            yield SILENCE_STEP_S
+            self._silent_s += SILENCE_STEP_S
+
     async def _connect(self) -> None:
         """Connect to the other node and check it, unless there is a usable connection."""
         loop = asyncio.get_running_loop()
-        if self._work is not None and not self._work.done():
-            await asyncio.wait([self._work])
         if self._connection is not None:
             is_old = loop.time() > self._used_s + MAX_IDLE_S
             if not (self._connection.is_closed or is_old):
@@ -158,32 +173,10 @@ class Link:
         self._failures += 1
         backoff_s = min(FIRST_BACKOFF_S * 2 ** min(self._failures - 1, 10), LONGEST_BACKOFF_S)
         self._next_attempt_s = loop.time() + backoff_s
-        await self._with_grace(self._open())
-
-    async def _with_grace(self, coroutine: Coroutine[Any, Any, Message]) -> Message:
-        """Run a handshake or an exchange, and let it continue if the caller is cancelled."""
-        loop = asyncio.get_running_loop()
-        self._grace_end_s = loop.time() + GRACE_S
-        work = self._work = loop.create_task(coroutine)
-        # It may fail when no request waits for it any more. Asyncio would log its exception.
-        work.add_done_callback(lambda _: work.cancelled() or work.exception())
-        try:
-            await asyncio.wait([work])  # Unlike `await work`, this does not cancel it.
-        except asyncio.CancelledError:
-            loop.call_at(self._grace_end_s, self._end_grace, work, self._grace_end_s)
-            raise
-        if work.cancelled():
-            raise ControllerUnavailable(f"the connection to {self} was closed")
-        return work.result()
-
-    def _end_grace(self, work: asyncio.Task[Any], end_s: float) -> None:
-        """Cancel the work, unless it has begun another round trip since `end_s` was set."""
-        if self._grace_end_s == end_s:
-            work.cancel()
-        elif not work.done():
-            work.get_loop().call_at(self._grace_end_s, self._end_grace, work, self._grace_end_s)
+        await self._open()
 
     async def _open(self) -> None:
+        self._silent_s = 0.0
         try:
             self._connection = await self._connector.connect_control(*self._address, CONNECT_MS)
         except (OSError, AuthenticationFailed) as error:
@@ -235,7 +228,7 @@ class Link:
     async def _exchange(self, request: Any, on_progress: Callable[[], None] | None = None) -> Any:
         if self._connection is None:
             raise ControllerUnavailable(f"the connection to {self} was closed")
-        self._grace_end_s = asyncio.get_running_loop().time() + GRACE_S
+        self._silent_s = 0.0
         try:
             exchange = self._connection.exchange(
                 request, self._cluster_id(), RESPONSES, on_progress
@@ -277,4 +270,4 @@ class ForeignCluster(WrongPeer):
 
 
 class NoAnswerInTime(ControllerUnavailable):
-    """The response did not arrive in time. It may still be on its way."""
+    """The response did not arrive in time. The node may be gone, or only slow."""

@@ -158,10 +158,15 @@ Continuation: TypeAlias = "Callable[[int], list[Effect]]"
 
 
 class SaveVote(NamedTuple):
-    """Effect: replace the vote on disk, then call `then`."""
+    """Effect: replace the vote on disk, then call `then`.
+
+    With `is_trial`, the vote is unchanged. The write only shows whether the disk has room for one,
+    and needs no flush.
+    """
 
     vote: Vote
     then: Continuation
+    is_trial: bool = False
 
 
 class Append(NamedTuple):

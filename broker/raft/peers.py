@@ -8,7 +8,7 @@
     requests          everything else, such as reports of faults and log ends
 
 For each node, the last error is kept. A node that waits for a quorum can therefore say why the
-others do not respond.
+others do not respond. A response ends the error, also one to the handshake of a new connection.
 """
 
 import asyncio
@@ -157,6 +157,9 @@ class Peers:
         self.voters: dict[int, Address] = dict(config.voters)
         self.errors: dict[str, ControllerUnavailable] = {}
         """The last error of each node that did not respond to its last request."""
+        self.refused: set[int] = set()
+        """The voters that have refused a connection since this node last found a leader other than
+        itself. Their processes have ended, and whatever answers there now is a new one."""
         self.created_ms: Callable[[], int | None] = lambda: None
         """Returns the time of this node's first committed metadata record, if it has one."""
         self._config = config
@@ -198,16 +201,19 @@ class Peers:
             return f"no controller is elected yet: {errors}"
         return f"no majority of {voter_list(self.voters)} is reachable: {errors}"
 
-    def note_leader(self, epoch: int) -> None:
+    def note_leader(self, epoch: int, leader_id: int) -> None:
         """Note that this epoch has a leader, and close the connections to earlier controllers.
 
         A machine that loses its power closes no connection. Requests would wait there until they
         time out, also if its node returns on another machine, and is elected again.
         """
         self._config.connector.resolver.prepare(host for host, _ in self.voters.values())
+        if leader_id != self._config.node_id:
+            self.refused.clear()
         if self._leader_epoch not in (None, epoch):
-            for (_, purpose), link in self._links.items():
-                if purpose in OF_ONE_CONTROLLER:
+            for (node_id, purpose), link in self._links.items():
+                # The controller itself would take the end of a session's connection for a crash.
+                if purpose in OF_ONE_CONTROLLER or (purpose == "session" and node_id != leader_id):
                     link.close()
         self._leader_epoch = epoch
 
@@ -238,6 +244,10 @@ class Peers:
                 check_fetched(response.batches)
         except (NoAnswerInTime, ProtocolError):
             return None
+        except ControllerUnavailable as error:
+            if isinstance(error.__cause__, ConnectionRefusedError):
+                self.refused.add(node_id)
+            raise
         return response if isinstance(response, Response) else None
 
     async def wait_for_voters(self) -> None:
@@ -258,8 +268,6 @@ class Peers:
             name = format_address(*address)
             try:
                 response = await self._note_error(name, self._get_voters(link, name, timeout_ms))
-            except NoAnswerInTime:
-                continue  # Its handshake may be complete by the next call.
             except ControllerUnavailable:
                 link.close()
                 continue
@@ -315,10 +323,6 @@ class Peers:
         """Await a request to the node `name`; keep its error in `errors`, and raise it again."""
         try:
             result = await request
-        except NoAnswerInTime as error:
-            # A request also times out in the pause after a failure, whose error says more.
-            self.errors.setdefault(name, error)
-            raise
         except ControllerUnavailable as error:
             self.errors[name] = error
             raise
@@ -377,6 +381,7 @@ class Peers:
                 f"node {node_id} belongs to another cluster with the same cluster.id, which empty "
                 f"nodes have created; {_HOW_TO_REJOIN}"
             )
+        self.errors.pop(f"node {node_id}", None)  # It runs, even if its disk delays the request.
         return None
 
 

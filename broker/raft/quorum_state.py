@@ -114,6 +114,13 @@ class QuorumState:
         await self._save(self._contents(vote, metadata, metadata.end_offset))
         self.vote = vote
 
+    def try_saving(self, metadata: MetadataLog) -> None:
+        """Write and remove the temporary files of a vote, without a flush; raises StorageError."""
+        for path, content in self._contents(self.vote, metadata, metadata.end_offset).items():
+            temporary = self._files.write_temporary(path, content)
+            temporary.close()
+            self._files.unlink(temporary.path)
+
     async def before_truncation(self, metadata: MetadataLog, offset: int) -> None:
         """Save durably that the log may end at `offset`."""
         await self._save(self._contents(self.vote, metadata, offset))

@@ -16,7 +16,7 @@
     prospective              a majority would vote for it: epoch + 1           candidate
                              1 to 2 s without such a majority                  prospective
                              a vote for a candidate of its epoch               unattached
-    candidate                a majority of votes                               leader
+    candidate, prospective   a majority of votes in its epoch                  leader
     follower                 its leader has resigned or has a full disk        unattached
     leader                   no majority has fetched for 2 s (check-quorum)    unattached
     leader                   its disk hangs                                    unattached
@@ -43,6 +43,26 @@ A write can take seconds on a busy disk, and a node that fell silent for so long
 dead. So fetches continue while the log is being written. The leader responds with what it had on
 disk before. A follower repeats its last fetch as a *keep-alive*, and takes from the response only
 that the leader is there. If the disk hangs (`write_hangs`), both stop.
+
+A time limit starts another attempt, but discards no result that is still valid. On slow machines,
+each attempt is as slow as the last, so nothing would ever finish otherwise.
+
+- A *late vote* counts for its whole epoch. A candidate that has become prospective again asks the
+  silent voters for that vote once more, in place of a pre-vote. They need no write to repeat it.
+- A pre-vote waits for no flush.
+- A *late fetch response* counts if the follower's log and epoch are still those of its request.
+
+Late votes are safe, because Raft's proof assumes nothing about the delay of a message:
+
+- A voter gives one vote in an epoch and never takes it back, so the epoch has at most one leader.
+- The voter has compared the candidate's log with its own, and from then on has acknowledged nothing
+  to an earlier leader. The candidate's log is still the one that it compared: only leaders and
+  followers change their logs, and a node forgets its votes when it becomes either.
+- It also forgets them in a new epoch and in a restart. So it leads at most once in an epoch, and
+  never writes two different records with the same epoch and offset.
+- A later epoch may have a leader by then. A majority has saved that epoch, so the late winner
+  commits nothing. It never becomes the active controller, and a starting node does not take its
+  log for current, because both need a committed record of its epoch.
 
 If a write fails because the disk is full, it has not happened (`write_failed`): its proposals fail,
 a vote is not granted, and a follower fetches again later. If it fails for another reason, the node
@@ -144,7 +164,13 @@ class Raft:
         self._initial_records: tuple[Any, ...] = ()
         self._may_create_cluster = True
         self._leader: Leader | None = None
-        self._votes_received: set[int] = set()
+        self._pre_votes: set[int] = set()
+        """The voters that have granted a pre-vote since this node last asked for one."""
+        self._votes: dict[int, bool] = {}
+        """Whether each voter that has responded votes for this node, which is among them. Empty
+        unless this node has stood for election in this epoch, and can still win."""
+        self._is_vote_flushed = False
+        """A process that was killed may have left a vote that is readable, but not durable."""
         self._leader_heard_ms = 0
         self._election_at_ms: int | None = None
         self._fetch_at_ms: int | None = None
@@ -153,6 +179,8 @@ class Raft:
         self._last_request_number = 0
         self._fetch_number: int | None = None
         """The number of the fetch request that has no response yet; None if there is none."""
+        self._first_valid_fetch = 0
+        """The responses to fetches with lower numbers are outdated; see `_outdate_fetches`."""
         self._fetch_target = NO_NODE
         self._writes = WriteQueue(self._append_queued)
 
@@ -184,6 +212,10 @@ class Raft:
     def may_be_replaced(self) -> bool:
         """Return whether this node leads, but has let the others elect another leader."""
         return self._leader is not None and self._leader.may_be_replaced
+
+    def has_heard_from(self, voter_id: int) -> bool:
+        """Return whether this node leads, and a voter has fetched from it in this epoch."""
+        return self._leader is not None and voter_id in self._leader.followers
 
     def has_vote(self, node: ReplicaKey) -> bool:
         """Return whether `node` is a voter, with the disk that is recorded for it."""
@@ -323,15 +355,30 @@ class Raft:
         # A vote counts only once it is on disk. A node that forgot it in a crash could vote twice
         # in one epoch, and the epoch could have two leaders (Raft, figure 2).
         def saved(now_ms: int) -> list[Effect]:
-            self.vote = vote
+            self.vote, self._is_vote_flushed = vote, True
+            self._outdate_fetches()
             return then(now_ms)
 
         return [SaveVote(vote, self._writes.begin_write(saved))]
 
+    def _outdate_fetches(self) -> None:
+        """Ignore the responses to all fetches so far.
+
+        A response continues or truncates the log with which its request was sent, so it must not
+        meet another one. And each response that counts causes the next fetch: if a late one and
+        that of its retry both counted, twice as many fetches would be sent from then on.
+        """
+        self._first_valid_fetch = self._last_request_number + 1
+
     def _handle_response(self, number: int, response: Response, now_ms: int) -> list[Effect]:
         if isinstance(response, RaftFetchResponse):
-            if number != self._fetch_number:
-                return []  # Too late: a newer fetch is pending, or none.
+            # The hint of another node is old news if it is late: this node has asked again.
+            is_from_leader = response.leader_id == response.sender.node_id
+            is_valid = is_from_leader and number >= self._first_valid_fetch
+            if number != self._fetch_number and not is_valid:
+                return []
+            if is_from_leader:
+                self._outdate_fetches()
             self._fetch_number = None
             self._fetch_at_ms = now_ms + self._timeouts.retry_backoff_ms
         return self._handle_message(None, response, now_ms)
@@ -364,7 +411,10 @@ class Raft:
                 effects = self._become_unattached(now_ms)
                 return effects + self._handle_message(handle, message, now_ms)
 
-            return self._save_vote(Vote(message.epoch), saved)
+            # One write stores the epoch and the vote in it, which halves the time of a slow voter.
+            is_candidate = isinstance(message, VoteRequest) and not message.is_pre_vote
+            candidate = message.sender if is_candidate and self._may_support(message) else None
+            return self._save_vote(Vote(message.epoch, candidate), saved)
         match message:
             case VoteRequest():
                 return self._handle_vote_request(handle, message, now_ms)
@@ -390,35 +440,40 @@ class Raft:
         """
         self.state = State.PROSPECTIVE
         self.leader_id = NO_NODE
+        self._pre_votes = {self.me.node_id}
         return self._request_votes(now_ms)
 
     def _start_election(self, now_ms: int) -> list[Effect]:
         """Request votes in the new epoch, in which this node has voted for itself."""
         self.state = State.CANDIDATE
+        self._votes = {self.me.node_id: True}
         return self._request_votes(now_ms)
 
     def _request_votes(self, now_ms: int) -> list[Effect]:
+        """Ask each voter for the vote that it still owes in this epoch, or else for a pre-vote."""
         self._schedule_election(now_ms)
-        self._votes_received = {self.me.node_id}
-        if self._majority == 1:
-            return self._handle_majority(now_ms)
-        is_pre_vote = self.state is State.PROSPECTIVE
-        request = VoteRequest(self.epoch, self.me, self.log.end, is_pre_vote)
-        return [self._new_request(each, request) for each in self._other_voters]
+        effects = self._count_votes(now_ms)  # A sole voter has won already.
+        for voter_id in self._other_voters:
+            # A silent voter may be saving its vote. Its pre-vote would start the next epoch, in
+            # which it would be late again.
+            is_pre_vote = not self._votes or voter_id in self._votes
+            request = VoteRequest(self.epoch, self.me, self.log.end, is_pre_vote)
+            effects.append(self._new_request(voter_id, request))
+        return effects
 
-    def _handle_vote_request(self, handle: Any, request: VoteRequest, now_ms: int) -> list[Effect]:
-        """Grant or refuse a vote, or say whether it would be granted."""
+    def _may_support(self, request: VoteRequest) -> bool:
+        """Return whether the sender may lead, as far as its log and this node's can tell."""
         # Every committed record is on a majority, and a candidate needs the votes of a majority.
         # So if each voter refuses a log that is behind its own, the winner has every committed
         # record. Logs compare by their last epoch first, because a longer log of an older epoch may
         # end with records that were never committed (Raft, section 5.4.1; chapter 9).
         is_up_to_date = request.end >= self.log.end
-        is_granted = (
-            request.epoch == self.epoch
-            and {self.me.node_id, request.sender.node_id} <= self.voters.keys()
-            and self._may_lead_with(request.end)
-            and is_up_to_date
-        )
+        are_voters = {self.me.node_id, request.sender.node_id} <= self.voters.keys()
+        return is_up_to_date and are_voters and self._may_lead_with(request.end)
+
+    def _handle_vote_request(self, handle: Any, request: VoteRequest, now_ms: int) -> list[Effect]:
+        """Grant or refuse a vote, or say whether it would be granted."""
+        is_granted = request.epoch == self.epoch and self._may_support(request)
         if request.is_pre_vote:
             # The leader works, so the sender has only lost its own connection. An election would
             # interrupt the cluster for nothing (KIP-996).
@@ -434,9 +489,12 @@ class Raft:
             return [response]
         if request.is_pre_vote:
             # With a full disk, this node could not save its vote. Only a write shows that.
-            return self._save_vote(self.vote, lambda _: [response])
-        then = partial(self._grant_vote, response, request.sender.node_id)
-        return self._save_vote(Vote(self.epoch, request.sender), then)
+            respond = self._writes.begin_write(lambda _: [response])
+            return [SaveVote(self.vote, respond, is_trial=True)]
+        vote = Vote(self.epoch, request.sender)
+        grant = partial(self._grant_vote, response, request.sender.node_id)
+        is_saved = vote == self.vote and self._is_vote_flushed
+        return grant(now_ms) if is_saved else self._save_vote(vote, grant)
 
     def _grant_vote(self, response: SendResponse, candidate: int, now_ms: int) -> list[Effect]:
         """Respond after the vote is on disk, and ask the candidate first whether it leads."""
@@ -448,24 +506,34 @@ class Raft:
         return [response]
 
     def _handle_vote_response(self, response: VoteResponse, now_ms: int) -> list[Effect]:
-        asked = State.PROSPECTIVE if response.is_pre_vote else State.CANDIDATE
-        # A late response belongs to an earlier election, and a pre-vote promises nothing. Counting
-        # either could make a leader without the votes of a majority.
-        if response.epoch != self.epoch or self.state is not asked:
+        # A vote of an earlier epoch belongs to another election. Counting it could make a leader
+        # without the votes of a majority.
+        if response.epoch != self.epoch or self.state not in (State.PROSPECTIVE, State.CANDIDATE):
             return []
         if response.leader_id not in (NO_NODE, self.me.node_id):
             self._next_fetch_target = response.leader_id
         # A voter with a new disk has forgotten its votes and its records. If it counted, a
         # candidate that lacks committed records could win (KIP-853).
-        if response.is_granted and self.has_vote(response.sender):
-            self._votes_received.add(response.sender.node_id)
-        return self._handle_majority(now_ms) if len(self._votes_received) >= self._majority else []
+        is_granted = response.is_granted and self.has_vote(response.sender)
+        if response.is_pre_vote:  # It promises nothing, so it must not count as a vote.
+            if is_granted:
+                self._pre_votes.add(response.sender.node_id)
+        elif self._votes:
+            self._votes[response.sender.node_id] = is_granted
+        return self._count_votes(now_ms)
 
-    def _handle_majority(self, now_ms: int) -> list[Effect]:
-        """After a pre-vote, become candidate; after a vote, become leader."""
-        if self.state is State.PROSPECTIVE:
+    def _count_votes(self, now_ms: int) -> list[Effect]:
+        """Become leader with a majority of votes, or candidate with one of pre-votes."""
+        if sum(self._votes.values()) >= self._majority:
+            return self._become_leader(now_ms)
+        if self.state is State.PROSPECTIVE and len(self._pre_votes) >= self._majority:
             return self._save_vote(Vote(self.epoch + 1, self.me), self._start_election)
+        return []
+
+    def _become_leader(self, now_ms: int) -> list[Effect]:
         self.state = State.LEADER
+        self._votes = {}
+        self._outdate_fetches()
         self.leader_id = self.me.node_id
         self._election_at_ms = self._fetch_at_ms = self._fetch_number = None
         self._leader = Leader(
@@ -477,6 +545,7 @@ class Raft:
     def _become_unattached(self, now_ms: int) -> list[Effect]:
         """Stop leading, following or being a candidate, and look for a leader."""
         leader, self._leader = self._leader, None
+        self._votes = {}
         self.leader_high_watermark = UNKNOWN_OFFSET
         self.state = State.UNATTACHED
         self.leader_id = self._next_fetch_target = NO_NODE
@@ -586,6 +655,7 @@ class Raft:
 
         def written(now_ms: int) -> list[Effect]:
             self._fetch_number = None  # A keep-alive without a response yet is not a lost fetch.
+            self._outdate_fetches()
             return then(now_ms)
 
         self._fetch_at_ms = now_ms + self._timeouts.fetch_wait_ms
@@ -601,7 +671,7 @@ class Raft:
         self, number: int, response: RaftFetchResponse, now_ms: int
     ) -> list[Effect]:
         """Note whether the leader is there. The first fetch after the write gets all other news."""
-        if number == self._fetch_number:
+        if self._fetch_number is not None and number >= self._first_valid_fetch:
             self._fetch_number = None
             self._fetch_at_ms = now_ms + self._timeouts.fetch_wait_ms
             if (response.epoch, response.leader_id) == (self.epoch, self.leader_id):
@@ -631,6 +701,7 @@ class Raft:
 
     def _become_follower(self, leader_id: int, now_ms: int) -> None:
         self.state = State.FOLLOWER
+        self._votes = {}
         self.leader_id = self._next_fetch_target = leader_id
         self._leader_heard_ms = now_ms
         self._schedule_election(now_ms)

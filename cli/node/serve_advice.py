@@ -24,7 +24,7 @@ from ...broker.config.options import ConfigError, Secret, field_name, option_rul
 from ...broker.log.checkpoints import META_PROPERTIES
 from ...broker.node.data_dir import SECURITY_DIRECTORY, CannotLock, data_dir_of
 from ...broker.node.ports import CannotListen
-from ...broker.raft.link import WrongPeer
+from ...broker.raft.link import NoAnswerInTime, WrongPeer
 from ...broker.raft.peers import CannotJoinCluster, ForeignDirectory
 from ...broker.security.exposure import check_exposure
 from ...hosting.layout import MAX_VOTERS, membership, node_directory, voter_count, why_unavailable
@@ -114,7 +114,8 @@ def log_wait(config: BrokerConfig, errors: Mapping[str, Exception]) -> None:
     if _has_nodes_option():
         voters = config.voter_addresses or dict(enumerate(config.join_addresses, 1))
         for node_id, address in voters.items():
-            if error := errors.get(f"node {node_id}") or errors.get(format_address(*address)):
+            error = errors.get(f"node {node_id}") or errors.get(format_address(*address))
+            if error and not isinstance(error, NoAnswerInTime):  # That node may only be slow.
                 first = (
                     "stop the node that uses its port, and " if isinstance(error, WrongPeer) else ""
                 )

@@ -232,7 +232,7 @@ async def test_the_wait_for_an_id_in_use_begins_again_with_each_controller():
         controller.epoch += 1
         return answers.pop(0)
 
-    controller = SimpleNamespace(epoch=0, send_request=send_request)
+    controller = SimpleNamespace(epoch=0, request_decision=send_request)
     config = replace(CONFIG, broker_session_timeout_ms=20)
     session = BrokerSession(controller, config, RegisterBroker(2, "i", "h", 1, "", 0, True))
     assert await session._register() == 7

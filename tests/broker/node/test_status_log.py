@@ -12,7 +12,7 @@ from minikafka.broker.node.status_log import NO_MAJORITY_S, StatusLog
 
 @pytest.mark.parametrize(("voters", "down", "lines"), [(3, 1, 0), (3, 2, 1), (2, 1, 1), (5, 2, 0)])
 def test_a_long_election_is_reported_only_without_a_majority(voters, down, lines):
-    status, missing = StatusLog(Image(), 1), ["node 2", "node 3"][:down]
+    status, missing = StatusLog(Image(), 1), dict.fromkeys(["node 2", "node 3"][:down], False)
     assert list(status.majority(0, voters, missing)) == []
     assert len(list(status.majority(NO_MAJORITY_S, voters, missing))) == lines
 

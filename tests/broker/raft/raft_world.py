@@ -120,6 +120,8 @@ class World:
         self.directories = dict.fromkeys(self.voter_ids, "")
         self.nodes = {each: Node(each) for each in range(1, voters + observers + 1)}
         self.wire = []
+        self.responses = []
+        """All responses that were ever sent."""
         self.cuts = set()
         self.transcript = []
         self.law = Law(self)
@@ -205,6 +207,7 @@ class World:
         write = node.writes.pop()
         if node.is_full and not isinstance(write, Truncate):
             return node.raft.write_failed(self.now_ms)
+        assert not getattr(write, "is_trial", False) or write.vote == node.disk.vote
         node.disk.perform(write)
         return write.then(self.now_ms)
 
@@ -219,6 +222,7 @@ class World:
             batches = node.disk.read(*effect.read, self.batches_in_answer)
             response = replace(response, batches=batches)
         self.send(node, to, life, number, response, is_answer=True)
+        self.responses.append(self.wire[-1])
 
     def apply(self, node, high_watermark):
         records = node.disk.records[len(node.applied) : high_watermark]

@@ -2,8 +2,9 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 from unittest.mock import patch
 
@@ -11,9 +12,9 @@ import pytest
 
 from minikafka.broker.raft.link import (
     FIRST_BACKOFF_S,
-    GRACE_S,
     LONGEST_BACKOFF_S,
     MAX_IDLE_S,
+    MIN_SILENCE_S,
     ControllerUnavailable,
     ForeignCluster,
     Link,
@@ -30,6 +31,7 @@ from minikafka.protocol.control import (
     NODE_REQUESTS,
     CreateOffsetsTopic,
     Done,
+    Heartbeat,
     VoterAddress,
     Voters,
     WhoVotes,
@@ -129,15 +131,16 @@ async def test_an_invalid_response_closes_the_connection(sent: bytes, sentence: 
         assert far.connected == 2
 
 
-async def test_a_late_response_is_not_taken_for_the_next_one() -> None:
+async def test_the_response_to_a_cancelled_request_is_not_taken_for_the_next_one() -> None:
     async def silent(question: Any, writer: asyncio.StreamWriter) -> None:
         del question, writer
         far.answer = done
+        asking.cancel()
 
     async with linked(silent) as (link, far):
-        await link.get_voters(DEADLINE_MS)
-        with pytest.raises(NoAnswerInTime, match="CreateOffsetsTopic"):
-            await link.send_request(CreateOffsetsTopic(), 20)
+        asking = asyncio.create_task(link.send_request(CreateOffsetsTopic(), DEADLINE_MS))
+        await asyncio.wait([asking])
+        assert asking.cancelled()
         far.writers[0].write(encode(Done(4), "c"))
         assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
 
@@ -242,7 +245,7 @@ def test_the_names_of_all_voters_are_looked_up_before_an_election_needs_them() -
         names.addresses["voter-2"] = ["127.0.0.2"]
         voters = {each: (f"voter-{each}", 9093) for each in (1, 2, 3)}
         config = QuorumConfig(1, voters=voters, connector=connector)
-        Peers(config, lambda: "c", Random(1)).note_leader(1)
+        Peers(config, lambda: "c", Random(1)).note_leader(1, 2)
         await asyncio.sleep(2)
         names.are_dead = True
         return await connector.resolver.remembered("voter-2")
@@ -256,6 +259,7 @@ class SlowNode:
     def __init__(self, round_trip_s: float) -> None:
         self.round_trip_s = round_trip_s
         self.attempts = 0
+        self.resolver = SimpleNamespace(prepare=lambda hosts: None)
         self.is_closed = True
         self.link = Link(self, ("h", 2), lambda: "c", lambda _: None, None, Random(1))
 
@@ -277,31 +281,68 @@ class SlowNode:
         self.is_closed = True
 
 
-@pytest.mark.parametrize("round_trip_s", [0.3, 0.9 * GRACE_S])
-def test_requests_that_time_out_keep_the_connection_to_a_slow_node(round_trip_s: float) -> None:
+@pytest.mark.parametrize(("round_trip_s", "timeout_ms"), [(0.9 * MIN_SILENCE_S, 500), (4, 5000)])
+def test_a_timeout_limits_each_round_trip_to_a_slow_node(round_trip_s, timeout_ms) -> None:
     async def test() -> None:
         node = SlowNode(round_trip_s)
-        for _ in range(20):
-            with suppress(NoAnswerInTime):
-                await node.link.send_request(CreateOffsetsTopic(), 500)
-        assert await node.link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
+        for _ in range(3):
+            assert await node.link.send_request(CreateOffsetsTopic(), timeout_ms) == Done(5)
         assert node.attempts == 1
 
     run_simulated(test())
 
 
+def test_a_pause_of_the_asking_process_is_not_the_other_nodes_silence() -> None:
+    async def test() -> None:
+        loop, node = asyncio.get_running_loop(), SlowNode(0)
+        process = loop.new_process("127.0.0.1", "asking")
+        await node.link.get_voters(500)
+        node.round_trip_s = 11
+        asking = process.create_task(node.link.send_request(CreateOffsetsTopic(), 500))
+        loop.call_later(0.1, process.block, 10)
+        assert await asking == Done(5)
+
+    run_simulated(test())
+
+
 @pytest.mark.parametrize("was_connected", [False, True])
-def test_a_silent_connection_is_replaced_after_the_grace(was_connected: bool) -> None:
+def test_a_silent_connection_is_replaced(was_connected: bool) -> None:
     async def test() -> None:
         node = SlowNode(0)
         if was_connected:
             await node.link.get_voters(500)
         node.round_trip_s = 3600
-        with pytest.raises(NoAnswerInTime, match="within 500 ms"):
+        with pytest.raises(NoAnswerInTime):
             await node.link.send_request(CreateOffsetsTopic(), 500)
+        assert MIN_SILENCE_S <= asyncio.get_running_loop().time() < 1.2 * MIN_SILENCE_S
         node.round_trip_s = 0
-        assert await node.link.send_request(CreateOffsetsTopic(), GRACE_S * 1000) == Done(5)
+        assert await node.link.send_request(CreateOffsetsTopic(), 500) == Done(5)
         assert node.attempts == 2
+
+    run_simulated(test())
+
+
+def test_a_request_waits_for_an_earlier_one_only_until_its_own_timeout() -> None:
+    async def test() -> None:
+        node = SlowNode(10)
+        earlier = asyncio.create_task(node.link.send_request(CreateOffsetsTopic(), 60_000))
+        await asyncio.sleep(1)
+        with pytest.raises(NoAnswerInTime):
+            await node.link.send_request(CreateOffsetsTopic(), 5000)
+        assert await earlier == Done(5)
+
+    run_simulated(test())
+
+
+@pytest.mark.parametrize(("leader_id", "is_closed"), [(2, False), (1, True)])
+def test_a_heartbeat_to_a_former_controller_ends_with_the_election(leader_id, is_closed) -> None:
+    async def test() -> None:
+        node, voters = SlowNode(0), {1: ("h", 1), 2: ("h", 2)}
+        peers = Peers(QuorumConfig(1, voters=voters, connector=node), lambda: "c", Random(1))
+        peers.note_leader(1, 2)
+        await peers.send_request(2, Heartbeat(1, 0, 0, False), 500)
+        peers.note_leader(2, leader_id)
+        assert node.is_closed == is_closed
 
     run_simulated(test())
 
@@ -320,7 +361,7 @@ def test_closing_a_link_ends_its_handshake() -> None:
 
 def test_a_node_joins_through_a_slow_node() -> None:
     async def test() -> None:
-        node = SlowNode(0.9 * GRACE_S)
+        node = SlowNode(0.9 * MIN_SILENCE_S)
         peers = Peers(QuorumConfig(4, join=(("h", 2),), connector=node), lambda: "", Random(1))
         await asyncio.wait_for(peers.wait_for_voters(), 60)
         assert (sorted(peers.voters), node.attempts, node.is_closed) == ([1, 2], 1, True)

@@ -135,15 +135,10 @@ def test_a_vote_is_on_disk_before_the_response():
     raft = World().raft(1)
     request = VoteRequest(1, ReplicaKey(2, "disk-2"), EpochAndOffset(0, 0), is_pre_vote=False)
     (save,) = raft.receive_request("handle", request, 0)
-    assert save.vote == Vote(1)
+    assert (save.vote, save.is_trial) == (Vote(1, request.sender), False)
     assert raft.receive_request("other", request, 0) == []
-    (save,) = save.then(0)
-    assert save.vote == Vote(1, request.sender)
-    answer, save = save.then(0)
-    assert answer.handle == "handle"
-    assert answer.response.is_granted
-    (answer,) = save.then(0)
-    assert answer.handle == "other"
+    answers = [(each.handle, each.response.is_granted) for each in save.then(0)]
+    assert answers == [("handle", True), ("other", True)]
 
 
 def test_a_candidate_with_a_shorter_log_is_not_elected():

@@ -10,6 +10,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
+from minikafka.broker.raft.messages import RaftFetchResponse, VoteResponse
 from minikafka.broker.raft.raft import State
 
 from ...support import effort
@@ -49,6 +50,26 @@ class RaftMachine(RuleBasedStateMachine):
     @rule(index=indexes, keep=st.booleans())
     def arrives(self, index, keep):
         self.world.deliver(index % len(self.world.wire), keep=keep)
+
+    @precondition(lambda self: self.world.responses)
+    @rule(age=st.integers(1, 60), kind=st.sampled_from((VoteResponse, RaftFetchResponse)))
+    def an_old_response_arrives(self, age, kind):
+        """It is repeated, or it was taken for lost."""
+        if old := [each for each in self.world.responses if isinstance(each.content, kind)]:
+            self.world.wire.append(old[-age % len(old)])
+            self.world.deliver(-1)
+
+    @rule(number=nodes)
+    def stands_and_gets_no_vote_in_time(self, number):
+        """The votes are given, but only `an_old_response_arrives` can deliver them."""
+        self.stands(number)
+        for _ in range(100):
+            self.finish_writes()
+            if not self.world.wire:
+                break
+            message = self.world.wire[0].content
+            is_vote = isinstance(message, VoteResponse) and not message.is_pre_vote
+            self.world.wire.pop(0) if is_vote else self.world.deliver()
 
     @precondition(lambda self: self.world.wire)
     @rule(index=indexes)

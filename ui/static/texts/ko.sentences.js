@@ -42,8 +42,10 @@ export default {
   "node {} has been down or cut off for {} min": "노드 {1}이/가 {2}분째 멈춰 있거나 연결이 끊겨 있습니다",
   "node {} is back after {} s": "노드 {1}이/가 {2}초 만에 돌아왔습니다",
   "node {} has caught up: all its replicas are in sync": "노드 {1}이/가 따라잡았습니다. 이 노드의 모든 복제본이 동기화되었습니다",
-  "there is no controller: {} of {} voters {} reachable, and a majority needs {}. Start {error}, or check the network":
-    "컨트롤러가 없습니다. 투표자 {2}개 중 {1}개에만 연결할 수 있는데 과반수는 {4}개입니다. 네트워크를 확인하거나 다음 노드를 시작하세요: {5}",
+  "there is no controller: {} of {} voters {} reachable, and a majority needs {}: {text}":
+    "컨트롤러가 없습니다. 투표자 {2}개 중 {1}개에만 연결할 수 있는데 과반수는 {4}개입니다. {5}",
+  "start {error}": "다음 노드를 시작하세요: {1}",
+  "check whether {error} may be off, cut off or overloaded": "다음 노드가 꺼졌거나 연결이 끊겼거나 과부하 상태인지 확인하세요: {1}",
   "a majority of the voters is reachable again": "투표자의 과반수에 다시 연결할 수 있습니다",
   "node {} votes with directory {}": "노드 {1}이/가 {2} 디렉터리로 투표합니다",
   "node {} has a new directory: the old one has no vote": "노드 {1}의 디렉터리가 바뀌었습니다. 이전 디렉터리에는 투표권이 없습니다",
