@@ -22,6 +22,7 @@ jobs:
           - part: rest
             ignored: *folders
           - part: hostile
+          - part: liveness
           - part: benchmarks
     runs-on: ubuntu-24.04
     timeout-minutes: 240
@@ -52,6 +53,7 @@ jobs:
         run: |
           case $PART in
             ecosystem | hostile) make "$PART" ;;
+            liveness) make sim-liveness SEEDS=500 ;;
             benchmarks) .ci/programs install redis-server && make bench ARGS=--quick ;;
             rest) make test-long ARGS="$IGNORED" ;;
             *) make test-long ARGS="tests/$PART" ;;

@@ -4,7 +4,6 @@ import asyncio
 
 from ..sim.machine import Machine
 from ..sim.names import ONE_DEAD_S
-from ..sim.starving import SLICES, starve
 from .world import NEAR_S, NetworkWorld
 
 CLAIMS_S = 3
@@ -20,8 +19,6 @@ def limits(pause_s: float) -> dict[str, float]:
 SHORT, CRASH, SILENCE = limits(2), limits(3), limits(10)
 DISTANCE = limits(10)
 """Each lost segment waits for its timeout here, whereas TCP often sends it again earlier."""
-STARVED = limits(6) | {"read": 10, "job": 20, "transaction": 20}
-"""A round trip between nodes takes up to a second, and jobs and transactions need several."""
 LAG_S = 8
 
 
@@ -99,18 +96,6 @@ async def hiccups(world: NetworkWorld, victim: Machine) -> None:
     world.change(world.node_links(), delay_s=NEAR_S)
 
 
-async def slow_nodes(world: NetworkWorld, victim: Machine) -> None:
-    """All jobs and other probes of the first block have to finish while the nodes are slow."""
-    slices = SLICES[world.seed // 3 % len(SLICES)]  # The remainder selects the kind of queue.
-    async with world.within("slow nodes", STARVED):
-        starving = asyncio.create_task(starve(world.machines, slices, world.random))
-        await asyncio.sleep(30)
-    async with world.within("slow nodes", STARVED):
-        starving.cancel()
-        await asyncio.sleep(5)
-    await _return(world)
-
-
 async def lagging_name(world: NetworkWorld, victim: Machine) -> None:
     """The name of a node leads to another node for a while, and its connections break."""
     async with world.within("lagging name", limits(LAG_S + 5)):
@@ -133,7 +118,6 @@ FAULTS = (
     dead_names,
     distance,
     hiccups,
-    slow_nodes,
     lagging_name,
 )
 

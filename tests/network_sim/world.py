@@ -1,4 +1,4 @@
-"""Three nodes that know each other by name, and the check of the pauses that their clients see."""
+"""Nodes that know each other by name, and the check of the pauses that their clients see."""
 
 import asyncio
 import logging
@@ -9,25 +9,31 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from itertools import count, permutations
 from random import Random
+from typing import Any
 
 from ..queue_sim.environment import simulated_environment
-from ..sim.cluster import CLIENT_PORT, CONTROL_PORT, SimulatedCluster
+from ..sim.cluster import CLIENT_PORT, CONTROL_PORT, SimulatedCluster, node_name, voters
 from ..sim.machine import Machine
 from ..support.parts import parts_of
 from .traffic import Traffic
 
 CLIENT_HOST = "127.0.2.1"
-NODES = (1, 2, 3)
 NEAR_S = 0.0005
 SECURE_ROUND_TRIPS = 3
 """What TLS and the proof of the cluster secret add to each new connection."""
+SMALL_TOPICS = {
+    "offsets_topic_num_partitions": 3,
+    "share_coordinator_state_topic_num_partitions": 3,
+    "transaction_state_log_num_partitions": 3,
+}
 log = logging.getLogger("minikafka.simulation")
 
 
 class NetworkWorld(SimulatedCluster):
     """Runs a story as a client of the cluster."""
 
-    def __init__(self, seed: int = 0) -> None:
+    def __init__(self, seed: int = 0, nodes: int = 3, **options: Any) -> None:
+        """`options` are further options of all nodes."""
         super().__init__(Random(f"loop {seed}"))
         self.seed, self.random = seed, Random(seed)
         self.network, self.names = self.loop.network, self.loop.names
@@ -38,14 +44,12 @@ class NetworkWorld(SimulatedCluster):
         self.traffic: Traffic
         self._spare_hosts = (f"127.0.9.{each}" for each in count(1))
         self.loop.set_exception_handler(lambda _, context: self.violations.append(str(context)))
-        for node_id in NODES:
+        for node_id in range(1, nodes + 1):
             machine = self.add_machine(
                 Random(f"node {node_id} {seed}"),
-                voters=",".join(f"{each}@node-{each}:{CONTROL_PORT}" for each in NODES),
+                voters=voters(nodes, node_name),
                 advertise=f"node-{node_id}:{CLIENT_PORT}",
-                offsets_topic_num_partitions=3,
-                share_coordinator_state_topic_num_partitions=3,
-                transaction_state_log_num_partitions=3,
+                **SMALL_TOPICS | options,
             )
             machine.on_end = lambda ended, why: self.violations.append(f"{ended.name}: {why}")
             self.names.addresses[machine.name] = [machine.host]
@@ -58,7 +62,7 @@ class NetworkWorld(SimulatedCluster):
         """Start the nodes, run the story, and return the violations."""
 
         async def main() -> list[str]:
-            await self.heal()
+            await self.start_nodes()
             await self._reporting(story(self))
             generators.extend(self.loop._asyncgens)
             return list(self.violations)
@@ -70,6 +74,10 @@ class NetworkWorld(SimulatedCluster):
             with warnings.catch_warnings(action="ignore"), suppress(Exception):
                 generator.ag_await.close()
         return violations
+
+    async def start_nodes(self) -> None:
+        """Create the cluster before the story begins."""
+        await self.heal()
 
     async def start_traffic(self) -> None:
         """Start the clients, and wait until all of them work."""

@@ -3,13 +3,21 @@
 replaced   it commits no record that it got after its successor began, so it acknowledges none
            with acks=all
 deleted    it stops leading a deleted topic within two session timeouts of the deletion
+ended      it acknowledges nothing with acks=all after its lease and the extension have ended
 """
 
 from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
+from unittest.mock import patch
+
+from minikafka.broker.replica.partition import Partition
+from minikafka.protocol.errors import ErrorCode
 
 from ..support.parts import parts_of
 from .machine import Machine
+from .process import PROCESS
 
 
 class Leases:
@@ -27,6 +35,23 @@ class Leases:
         """The end of a log when the successor began, by replica and leader epoch."""
         self._deleted_s: dict[bytes, float] = {}
         """When a leader was first seen with a deleted topic, by the topic's id."""
+
+    @contextmanager
+    def checking_acknowledgements(self) -> Iterator[None]:
+        """Within a `with` block, compare each acknowledgement with the lease at that moment."""
+        acks_outcome = Partition.acks_outcome
+
+        def checked(partition: Partition, result: Any) -> ErrorCode | None:
+            outcome = acks_outcome(partition, result)
+            if outcome is ErrorCode.NONE:
+                machine = next(each for each in self._machines if each.process is PROCESS.get())
+                lease, now_s = parts_of(machine.node).replicas.lease, machine.clock.steady_s()
+                if now_s > lease.end_s and now_s > lease.extension_end_ms() / 1000:
+                    self.violations.add(f"ended: {machine.name} acknowledges for {partition}")
+            return outcome
+
+        with patch.object(Partition, "acks_outcome", checked):
+            yield
 
     def _note_leader(self, new: Any) -> None:
         """Note that this replica has begun to lead."""

@@ -87,6 +87,11 @@ class Machine:
         """Whether the node is running or starting."""
         return self.process is not None
 
+    @property
+    def is_stopping(self) -> bool:
+        """Whether the node is shutting down."""
+        return self.is_on and self._is_stopping
+
     def start(self) -> None:
         """Start the node in a new process."""
         self.lives += 1

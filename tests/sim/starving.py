@@ -40,3 +40,22 @@ async def starve(machines: Sequence[Machine], slices: Slices, random: Random) ->
         for machine in machines:
             machine.resume()
         raise
+
+
+async def starve_at_random(machine: Machine, pause_s: float, share: float, random: Random) -> None:
+    """Let a node run for a share of each period, at a random place in it, until this is cancelled.
+
+    A pause spans the end of one period and the start of the next, and lasts up to `pause_s`.
+    """
+    idle_s, left_s = pause_s / 2, 0.0
+    try:
+        while True:
+            before_s = random.uniform(0, idle_s)
+            machine.pause()
+            await asyncio.sleep(left_s + before_s)
+            machine.resume()
+            await asyncio.sleep(idle_s * share / (1 - share))
+            left_s = idle_s - before_s
+    except asyncio.CancelledError:
+        machine.resume()
+        raise

@@ -1,0 +1,156 @@
+"""What the clients of a run do, with their default options. A failed attempt raises KafkaError."""
+
+import asyncio
+from collections import Counter, defaultdict
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
+from itertools import count
+
+from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer
+from minikafka.client.work.runners import Tasks
+from minikafka.protocol.errors import ErrorCode
+from minikafka.tasks import Queue, QueueWorker
+from minikafka.tasks.sending import Sender
+
+PARTITIONS = range(3)
+ENQUEUE_TIMEOUT_S = 60
+PROTOCOLS = ("classic", "consumer")
+Operation = Callable[[], Awaitable[None]]
+
+
+class Clients:
+    """Long-lived clients, and operations that create their own. Each record has a new number."""
+
+    def __init__(self, servers: str, spawn: Callable, seed: int) -> None:
+        self.of_old_clients: dict[str, Operation] = {
+            "write": self._write,
+            "read": self._read,
+            "commit": self._commit,
+            "transaction": self._transact,
+            "job": self._run_job,
+        }
+        self.rare: dict[str, Operation] = {
+            "new producer": self._write_with_new_producer,
+            "classic join": lambda: self._join("classic"),
+            "consumer join": lambda: self._join("consumer"),
+            "topic": lambda: self._create_topic(self._admin, "old"),
+            "new admin": self._create_topic_with_new_client,
+        }
+        """These add state to the cluster, so they are repeated less often."""
+        self._options = {"bootstrap_servers": servers}
+        self._spawn = spawn
+        self._numbers = count()
+        self._created = Counter[str]()
+        self._acknowledged: set[tuple[str, int]] = set()
+        self._received: defaultdict[int, asyncio.Event] = defaultdict(asyncio.Event)
+        """Set when the group has read the record with this number, or the worker ran its job."""
+        self._admin = AdminClient(**self._options)
+        self._producer = Producer(**self._options)
+        self._transactional: Producer | None = None
+        self._reader = self._new_member("shipping", PROTOCOLS[seed % 2])
+        self._committer = self._new_member("audit", PROTOCOLS[1 - seed % 2])
+        share = seed % 3 != 2
+        queue = Queue("mail", share=share, partitions=len(PARTITIONS), **self._options)
+        self._task = queue.task(name="work")(self._work)
+        self._sender = Sender(queue.cluster, queue.topic, ENQUEUE_TIMEOUT_S, share)
+        self._worker = QueueWorker(queue, concurrency=Tasks(16))
+
+    async def start(self) -> None:
+        """Create the topics, and start the clients. They end with the simulation."""
+        await self._admin.start()
+        topics = [NewTopic(each, len(PARTITIONS), 3) for each in ("orders", "bills")]
+        await self._admin.create_topics(topics)
+        for client in self._producer, self._reader, self._committer, self._worker:
+            await client.start()
+        self._spawn(self._worker.run())
+        self._spawn(self._keep_reading())
+
+    async def lost_or_doubled(self) -> Iterator[str]:
+        """Read all records, and compare them with those that were acknowledged."""
+        stored = Counter[tuple[str, int]]()
+        options = {"auto_offset_reset": "earliest", "isolation_level": "read_committed"}
+        async with Consumer("orders", "bills", **self._options, **options) as consumer:
+            with suppress(TimeoutError):
+                while True:
+                    record = await asyncio.wait_for(consumer.getone(), 10)
+                    stored[record.topic, int(record.value)] += 1
+        # A transaction writes its number to each partition.
+        expected = {"orders": 1, "bills": len(PARTITIONS)}
+        return (
+            f"{topic} has {stored[topic, number]} records with the number {number}"
+            for topic, number in sorted(self._acknowledged | stored.keys())
+            if stored[topic, number] != expected[topic]
+        )
+
+    async def _send(self, producer: Producer, partition: int) -> int:
+        number = next(self._numbers)
+        await producer.send_and_wait("orders", b"%d" % number, partition=partition)
+        self._acknowledged.add(("orders", number))
+        return number
+
+    async def _write(self, producer: Producer | None = None) -> list[int]:
+        sending = (self._send(producer or self._producer, each) for each in PARTITIONS)
+        return await asyncio.gather(*sending)
+
+    async def _write_with_new_producer(self) -> None:
+        async with Producer(**self._options) as producer:
+            await self._write(producer)
+
+    async def _read(self) -> None:
+        for number in await self._write():
+            await self._received[number].wait()
+
+    async def _keep_reading(self) -> None:
+        async for record in self._reader:
+            self._received[int(record.value)].set()
+
+    async def _commit(self) -> None:
+        await self._committer.commit(await self._committer.getone())
+
+    def _new_member(self, group_id: str, protocol: str) -> Consumer:
+        return Consumer(
+            "orders",
+            **self._options,
+            group_id=group_id,
+            group_protocol=protocol,
+            auto_offset_reset="earliest",
+            enable_auto_commit=group_id == "shipping",
+        )
+
+    async def _join(self, protocol: str) -> None:
+        member = await self._new_member(f"new-{next(self._numbers)}", protocol).start()
+        try:
+            await member.commit(await member.getone())
+        finally:
+            self._spawn(member.close())
+
+    async def _transact(self) -> None:
+        """After an error, a new producer takes over the transactional id."""
+        number, producer, self._transactional = next(self._numbers), self._transactional, None
+        producer = producer or await Producer(**self._options, transactional_id="billing").start()
+        async with producer.transaction():
+            for partition in PARTITIONS:
+                await producer.send("bills", b"%d" % number, partition=partition)
+        self._acknowledged.add(("bills", number))
+        self._transactional = producer
+
+    async def _run_job(self) -> None:
+        number = next(self._numbers)
+        await self._sender.send([self._task.job(number)])
+        await self._received[number].wait()
+
+    async def _work(self, number: int) -> None:
+        self._received[number].set()
+
+    async def _create_topic(self, admin: AdminClient, prefix: str) -> None:
+        """A topic that an earlier attempt has created counts too."""
+        try:
+            await admin.create_topics([NewTopic(f"{prefix}-{self._created[prefix]}", 1, 2)])
+        except KafkaError as error:
+            if error.code != ErrorCode.TOPIC_ALREADY_EXISTS:
+                raise
+        self._created[prefix] += 1
+
+    async def _create_topic_with_new_client(self) -> None:
+        async with AdminClient(**self._options) as admin:
+            await self._create_topic(admin, "new")

@@ -1,0 +1,287 @@
+"""The ways in which a time limit once stopped a slow cluster, each with the smallest story."""
+
+import asyncio
+import logging
+
+import pytest
+
+from minikafka import AdminClient, Consumer, NewTopic, Producer
+from minikafka.broker.controller.brokers import CLOSED_SESSION_MS
+from minikafka.broker.coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
+from minikafka.broker.metadata.records import ProducerIdsReserved
+from minikafka.broker.raft.link import ControllerUnavailable
+from minikafka.broker.raft.messages import VoteRequest
+from minikafka.broker.raft.timeouts import DEFAULT_TIMEOUTS
+from minikafka.cli.majority import _lost_majority
+from minikafka.protocol.control import ReserveProducerIds
+from minikafka.transport.connector import Connector
+
+from ..network_sim.world import NetworkWorld, played
+from ..support.parts import parts_of
+from .operations import Clients
+
+SHORT_SESSION_S = CLOSED_SESSION_MS / 1000
+
+
+def controller_of(machine):
+    return parts_of(machine.node).controller
+
+
+def is_alive(machine, seen_by):
+    return controller_of(seen_by).image.is_alive(machine.config.node_id)
+
+
+async def successor_of(world, first):
+    """Wait for another active controller, and return its machine."""
+    others = world.others(first)
+    await world.until(lambda: any(controller_of(each).is_active for each in others))
+    return next(each for each in others if controller_of(each).is_active)
+
+
+def leader_of(world, topic):
+    partitions = controller_of(world.controller).image.topics[topic].partitions
+    return {world.machine(each.leader) for each in partitions.values()}
+
+
+def test_a_new_cluster_forms_on_slow_disks():
+    async def story(world):
+        assert world.controller
+
+    world = NetworkWorld()
+    for machine in world.machines:
+        machine.set_flush_s(0.4)
+    assert world.play(story) == []
+
+
+@pytest.mark.parametrize("flushes_s", [(0.3, 1.5), (2, 2)])
+def test_one_election_is_enough_however_late_the_vote_is(flushes_s):
+    async def story(world):
+        first, epoch = world.controller, controller_of(world.controller).epoch
+        for machine, flush_s in zip(world.others(first), flushes_s, strict=True):
+            machine.set_flush_s(flush_s)
+        first.kill()
+        assert controller_of(await successor_of(world, first)).epoch == epoch + 1
+
+    assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_a_slow_disk_does_not_delay_a_pre_vote(world):
+    first = world.controller
+    voter, asking = world.others(first)
+    first.kill()
+    asking.kill()
+    await asyncio.sleep(3)
+    voter.set_flush_s(2)
+    quorum, sender = (
+        controller_of(voter).quorum,
+        controller_of(voter).quorum.me._replace(node_id=asking.config.node_id),
+    )
+    request = VoteRequest(quorum.epoch, sender, quorum._raft_log.end, is_pre_vote=True)
+    async with asyncio.timeout(0.1):
+        assert (await voter.process.create_task(quorum.handle_request(request))).is_granted
+    assert not [path for path in voter.disk.tree() if path.endswith(".tmp")]
+
+
+@played
+async def test_a_node_follows_although_each_fetch_outlasts_its_time_limit(world):
+    distant = world.others(world.controller)[0]
+    world.change(world.node_links(distant), delay_s=0.35)
+    await asyncio.sleep(2)
+    async with AdminClient(bootstrap_servers=f"{world.controller.name}:9092") as admin:
+        await admin.create_topics([NewTopic("orders", 1, 1)])
+    await asyncio.sleep(3)
+    assert "orders" in controller_of(distant).image.topics
+
+
+@pytest.mark.parametrize("has_restarted", [False, True])
+def test_a_fetch_prolongs_the_predecessors_session_unless_its_process_is_new(has_restarted):
+    async def no_request(*_):
+        raise ControllerUnavailable("this broker is too slow for heartbeats")
+
+    async def story(world):
+        first = world.controller
+        first.kill() if has_restarted else first.pause()
+        second = await successor_of(world, first)
+        if has_restarted:
+            first.start()
+            await world.until(lambda: parts_of(first.node).has_parts)
+        controller_of(first).send_request = no_request
+        first.resume()
+        await asyncio.sleep(3 * SHORT_SESSION_S)
+        assert controller_of(second).quorum.has_heard_from(first.config.node_id)
+        assert is_alive(first, second) != has_restarted
+        await asyncio.sleep(4)
+        assert not is_alive(first, second)
+
+    assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_a_silent_predecessor_keeps_its_short_session(world):
+    first = world.controller
+    first.lose_power()
+    second = await successor_of(world, first)
+    await asyncio.sleep(1.2 * SHORT_SESSION_S)
+    assert not is_alive(first, second)
+
+
+@pytest.mark.parametrize("fault", ["kill", "cut off"])
+def test_only_a_voter_that_refuses_connections_gets_a_short_session_too(fault):
+    """A broker that is only cut off may still have a lease."""
+
+    async def story(world):
+        first = world.controller
+        other = world.others(first)[0]
+        first.kill()
+        other.kill() if fault == "kill" else world.change(world.node_links(other), is_cut=True)
+        running = [each for each in world.machines if each not in (first, other)]
+        await world.until(lambda: any(controller_of(each).is_active for each in running))
+        await asyncio.sleep(1.2 * SHORT_SESSION_S)
+        assert is_alive(other, running[0]) == (fault == "cut off")
+
+    assert NetworkWorld(nodes=5).play(story) == []
+
+
+@played
+async def test_a_refusal_is_forgotten_once_there_is_a_controller(world):
+    first = world.controller
+    first.kill()
+    await successor_of(world, first)
+    await world.heal()
+    assert not any(controller_of(each).take_ended_voters() for each in world.machines)
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_group_joins_and_commits_at_the_pace_of_a_slow_follower(protocol):
+    """The follower is always flushing records, so each write waits for two of its flushes."""
+
+    async def keep_writing(producer):
+        while True:
+            await producer.send("orders", b"pears", partition=0)
+            await asyncio.sleep(0.5)
+
+    async def story(world):
+        options = {"bootstrap_servers": world.bootstrap}
+        async with AdminClient(**options) as admin:
+            await admin.list_group_offsets("any")
+            (coordinator,) = leader_of(world, OFFSETS_TOPIC)
+            replicas = [e.config.node_id for e in (coordinator, *world.others(coordinator))]
+            await admin.create_topics([NewTopic("orders", replica_assignments={0: replicas})])
+        writing = asyncio.create_task(keep_writing(await Producer(**options).start()))
+        await asyncio.sleep(2)
+        next(e for e in world.others(coordinator) if e is not world.controller).set_flush_s(4.8)
+        options |= {"auto_offset_reset": "earliest", "enable_auto_commit": False}
+        member = Consumer("orders", group_id="new", group_protocol=protocol, **options)
+        async with asyncio.timeout(100):
+            await member.start()
+            for _ in range(3):
+                await member.commit(await member.getone())
+        assert world.is_in_sync
+        writing.cancel()
+
+    assert NetworkWorld(offsets_topic_num_partitions=1).play(story) == []
+
+
+def test_a_share_group_gets_records_from_a_slow_coordinator():
+    async def story(world):
+        clients = Clients(world.bootstrap, asyncio.create_task, seed=0)
+        await clients.start()
+        await clients.of_old_clients["job"]()
+        (coordinator,) = leader_of(world, SHARE_STATE_TOPIC)
+        coordinator.set_flush_s(7)
+        async with asyncio.timeout(200):
+            for _ in range(3):
+                await clients.of_old_clients["job"]()
+
+    assert NetworkWorld(share_coordinator_state_topic_num_partitions=1).play(story) == []
+
+
+@pytest.mark.parametrize("paused", ["followers", "all"])
+def test_a_paused_node_reads_its_messages_before_it_misses_the_others(paused):
+    async def story(world):
+        first, epoch = world.controller, controller_of(world.controller).epoch
+        followers = world.others(first)
+        for _ in range(10):
+            for machine in followers:
+                machine.pause()
+            await asyncio.sleep(0.4)  # The leader has responded to their fetches.
+            if paused == "all":
+                first.pause()
+            await asyncio.sleep(1.2)
+            for machine in followers:
+                machine.resume()
+            await asyncio.sleep(0.6)
+            first.resume()
+            await asyncio.sleep(1)
+        assert (world.controller, controller_of(first).epoch) == (first, epoch)
+
+    assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_the_fetches_from_before_a_long_pause_do_not_keep_a_leader_in_office(world):
+    first = world.controller
+    first.pause()
+    await asyncio.sleep(0.9)
+    world.change(world.node_links(first), is_cut=True)
+    await asyncio.sleep(DEFAULT_TIMEOUTS.resignation_ms / 1000 - 2)
+    first.resume()
+    await asyncio.sleep(0.1)
+    assert not controller_of(first).is_active
+
+
+@played
+async def test_a_slow_commit_is_requested_once_although_the_controller_is_missed_briefly(world):
+    first = world.controller
+    asking, reserved = world.others(first)[0], []
+    controller_of(first).listeners.append(
+        lambda record, _: isinstance(record, ProducerIdsReserved) and reserved.append(record)
+    )
+    for machine in world.machines:
+        machine.set_flush_s(2)
+    epoch = controller_of(asking).image.brokers[asking.config.node_id].epoch
+    request = controller_of(asking).request_decision(
+        ReserveProducerIds(asking.config.node_id, epoch), 1000
+    )
+    deciding = asking.process.create_task(request)
+    await asyncio.sleep(2)
+    world.change(world.node_links(asking), is_cut=True)
+    await asyncio.sleep(1.5)
+    world.network.heal_all()
+    await deciding
+    assert len(reserved) == 1
+
+
+@played
+async def test_a_broker_that_starts_on_a_slow_cluster_is_not_fenced_again(world):
+    first = world.controller
+    starting, states = world.others(first)[0], []
+    await world.shut_down(starting)
+    controller_of(first).listeners.append(
+        lambda record, _: states.append(getattr(record, "standing", None))
+    )
+    first.set_flush_s(2.5)
+    starting.start()
+    await world.until(lambda: starting.is_ready)
+    await asyncio.sleep(20)
+    assert [each.value for each in states if each] == ["fenced", "unfenced"]
+
+
+@pytest.mark.parametrize("fault", ["kill", "pause", "slow disk"])
+def test_only_a_node_that_refuses_connections_is_to_be_started(fault, caplog):
+    async def story(world):
+        logging.disable(logging.NOTSET)
+        first = world.controller
+        other, watching = world.others(first)
+        first.kill()
+        other.set_flush_s(9) if fault == "slow disk" else getattr(other, fault)()
+        await asyncio.sleep(8)
+        lines = [await _lost_majority(f"{watching.name}:9092", Connector())]
+        lines += [each for each in caplog.messages if "majority" in each]
+        assert len(lines) == (1 if fault == "slow disk" else 2)
+        for line in lines:
+            to_start = line.partition(": start ")[2].partition(", and check")[0]
+            assert (f"node {other.config.node_id}" in to_start) == (fault == "kill")
+
+    assert NetworkWorld().play(story) == []

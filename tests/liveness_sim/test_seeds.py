@@ -1,0 +1,38 @@
+"""Some seeds of the search, and proof that it can fail."""
+
+import pytest
+
+from minikafka.broker.replica.lease.state import Lease
+
+from . import faults, plan
+from .plan import Plan, Slowness, draw
+from .world import LivenessWorld
+
+
+@pytest.mark.parametrize("seed", [3, 5, 11])
+def test_a_slow_cluster_keeps_working(seed):
+    assert LivenessWorld(seed, draw(seed)).run() == []
+
+
+def test_the_seeds_draw_every_fault_and_every_kind_of_cluster():
+    plans = [draw(seed) for seed in range(1, 101)]
+    assert {each for e in plans for each in e.earlier} == set(faults.EARLIER)
+    assert {each for e in plans for each in e.failures} == set(faults.FAILURES)
+    assert len({(len(e.nodes), e.is_secure, e.starts_slow) for e in plans}) == 8
+    assert any(each.turns for each in plans)
+
+
+def test_an_operation_that_exceeds_its_bound_is_reported(monkeypatch):
+    monkeypatch.setattr(plan, "BASE_S", 0)
+    monkeypatch.setitem(plan.UNITS, "write", 0.5)
+    (violation, *_) = LivenessWorld(1, Plan([Slowness(0.5) for _ in range(3)])).run()
+    assert violation.startswith("write at")
+
+
+def test_an_acknowledgement_after_the_lease_is_reported(monkeypatch):
+    monkeypatch.setattr(Lease, "check", lambda lease: None)
+    monkeypatch.setattr(Lease, "_set_end", lambda lease, end_s: setattr(lease, "end_s", 0))
+    world = LivenessWorld(1, Plan())
+    monkeypatch.setattr("minikafka.broker.replica.lease.rules.extended_until_ms", lambda *_: 0)
+    monkeypatch.setattr(f"{LivenessWorld.__module__}.MIN_SLOW_S", 0)
+    assert any(each.startswith("ended:") for each in world.run())
