@@ -39,6 +39,7 @@ class Clients:
         """These add state to the cluster, so they are repeated less often."""
         self._options = {"bootstrap_servers": servers}
         self._spawn = spawn
+        self._tasks: list[asyncio.Task[None]] = []
         self._numbers = count()
         self._created = Counter[str]()
         self._acknowledged: set[tuple[str, int]] = set()
@@ -56,14 +57,21 @@ class Clients:
         self._worker = QueueWorker(queue, concurrency=Tasks(16))
 
     async def start(self) -> None:
-        """Create the topics, and start the clients. They end with the simulation."""
+        """Create the topics, and start the clients."""
         await self._admin.start()
         topics = [NewTopic(each, len(PARTITIONS), 3) for each in ("orders", "bills")]
         await self._admin.create_topics(topics)
         for client in self._producer, self._reader, self._committer, self._worker:
             await client.start()
-        self._spawn(self._worker.run())
-        self._spawn(self._keep_reading())
+        self._tasks = [self._spawn(self._worker.run()), self._spawn(self._keep_reading())]
+
+    async def close(self) -> None:
+        """Close the long-lived clients; in a simulation, they simply end with it."""
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.wait(self._tasks)
+        clients = self._worker, self._reader, self._committer, self._producer, self._transactional
+        await asyncio.gather(*(e.close() for e in (*clients, self._admin, self._sender) if e))
 
     async def lost_or_doubled(self) -> Iterator[str]:
         """Read all records, and compare them with those that were acknowledged."""
