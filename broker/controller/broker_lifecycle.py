@@ -124,9 +124,8 @@ class BrokerLifecycle:
         self._liveness = Liveness(self._live.config.broker_session_timeout_ms)
         image = self._controller.image
         offset = self._controller.committed_offset - 1
-        ended = self._controller.take_ended_voters()
-        is_known = image.former_controller_id in (self._node_id, *ended)
-        self._predecessor_id = NO_NODE if is_known else image.former_controller_id
+        ended, former_id = self._controller.ended_voters, image.former_controller_id
+        self._predecessor_id = NO_NODE if former_id in (self._node_id, *ended) else former_id
         for broker_id, broker in sorted(image.brokers.items()):
             is_lost = broker_id in (self._predecessor_id, *ended)
             self._open_session(self._liveness, broker, offset, is_lost=is_lost)
@@ -192,7 +191,8 @@ class BrokerLifecycle:
         committing = self._start_task(self._commit_heartbeat(request, changes), "a heartbeat")
         await asyncio.wait([committing], timeout=HEARTBEAT_WAIT_S)
         # Meanwhile the broker may have registered again, or another controller may have taken over.
-        if liveness is not self._liveness:
+        # The response renews a lease, which a replaced controller must not do.
+        if liveness is not self._liveness or not self._controller.quorum.is_confirmed:
             return _refusal(ErrorCode.NOT_CONTROLLER)
         error_code = check_broker_epoch(self._controller.image, request.broker_id, request.epoch)
         if error_code:

@@ -25,7 +25,7 @@ short session of a broker whose connection closed:
   session from each new controller, it might never be fenced while controllers keep changing.
 - The previous controller, which has probably died. If it fetches the metadata log, it is only slow,
   and its session gets the full length. That does not hold after a refusal: a new process is
-  fetching then.
+  fetching then. After a reboot that the others have missed, its registration ends the session.
 
 Invariants:
 
@@ -210,7 +210,7 @@ class Liveness:
         """
         session = self._sessions[beat.broker_id]
         is_fenced = session.state is BrokerState.FENCED
-        may_stop = is_fenced and beat.wants_to_leave and not leads
+        may_stop = is_fenced and beat.wants_to_leave and not leads and session.pending is None
         if may_stop:
             session.reserved_until_ms = 0
         return HeartbeatAnswer(is_fenced, may_stop)

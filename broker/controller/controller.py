@@ -381,7 +381,7 @@ class Controller:
         """Like `send_request`, but keep waiting after the timeout while the controller is there.
 
         Its disk may be slow, and a second request would only queue up behind the first one. A slow
-        node often misses its leader for a moment, so only a longer silence ends the wait.
+        node often misses its leader for a moment, so only a silence of MIN_SILENCE_S ends the wait.
         """
         epoch = self.epoch
 
@@ -496,12 +496,10 @@ class Controller:
         """The last error of each voter that does not respond."""
         return {} if self._peers is None else self._peers.errors
 
-    def take_ended_voters(self) -> set[int]:
-        """Return the voters whose processes were found dead during this election, only once."""
-        if self._peers is None:
-            return set()
-        ended, self._peers.refused = self._peers.refused, set()
-        return ended
+    @property
+    def ended_voters(self) -> Set[int]:
+        """The voters whose processes were found dead since there last was a controller."""
+        return frozenset() if self._peers is None else self._peers.refused
 
     def fail_if_foreign(self) -> None:
         """Fail if the configured nodes belong to another cluster; called while the node starts."""
@@ -747,6 +745,8 @@ class Controller:
         """Resign if this node no longer leads, and let the waiting tasks check again."""
         if self.is_active and not self.quorum.is_leader:
             self.is_active = False
+            if self._peers is not None:
+                self._peers.refused.clear()  # They may have registered again in this epoch.
             for listener in self.on_resigned:
                 listener()
         if self._peers is not None and self.leader_id in self._peers.voters:

@@ -387,8 +387,8 @@ class ClusterMember:
         status = StatusLog(controller.image, self._config.node_id)
         while True:
             now_s = self._loop.time()
-            errors = {} if controller.has_leader else controller.peer_errors
-            missing = {name: isinstance(each, NoAnswerInTime) for name, each in errors.items()}
+            errors = () if controller.has_leader else controller.peer_errors.items()
+            missing = {name: isinstance(each, NoAnswerInTime) for name, each in errors}
             for level, text in (
                 *status.majority(now_s, len(controller.voters), missing),
                 *status.other_nodes(now_s),

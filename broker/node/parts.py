@@ -491,7 +491,7 @@ class Parts:
         if not self.controller.end_offset and set(self.store.names_on_disk()) - {METADATA_LOG}:
             # A replaced controller may not have resigned yet. This node has forgotten the epoch,
             # and by that controller's metadata it would take its newest partitions for strays.
-            await asyncio.sleep(self._raft_timeouts().resignation_ms / 1000)
+            await asyncio.sleep(self._raft_timeouts().check_quorum_ms / 1000)
         await self.controller.start()
         # Save the id at once: an empty node that has reached a cluster never creates another one.
         self._dir.identity.join_cluster(await self.controller.wait_for_cluster(), self._node.random)

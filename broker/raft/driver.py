@@ -140,6 +140,11 @@ class RaftDriver:
         return self._raft is not None and self._raft.has_leader(self._now_ms())
 
     @property
+    def is_confirmed(self) -> bool:
+        """Return whether this node leads, and knows that a majority has followed it recently."""
+        return self._raft is not None and self._raft.is_confirmed(self._now_ms())
+
+    @property
     def may_be_replaced(self) -> bool:
         """Return whether this node leads, but has let the others elect another leader."""
         return self._raft is not None and self._raft.may_be_replaced
@@ -361,7 +366,8 @@ class RaftDriver:
 
     async def _send_in_turn(self, kind: tuple[int, type]) -> None:
         while (effect := self._unsent.pop(kind, None)) is not None:
-            await self._await_response(effect)
+            if effect.request.epoch == self.epoch:
+                await self._await_response(effect)
 
     async def _await_response(self, effect: SendRequest) -> None:
         raft = self._raft
@@ -404,10 +410,11 @@ class RaftDriver:
             self._timer = self._loop.call_at(deadline_ms / 1000, guarded(tick, "the timer of Raft"))
 
     def _handle_after_fetches(self, event: Event) -> None:
-        """Handle a timeout or a step of an election; after a pause, read the waiting fetches first.
+        """Handle a timeout or a message about votes. After a pause, let the fetches go first.
 
-        They show that the other nodes have not been silent. Those from before a long pause prove
-        nothing, and must not keep a replaced leader from resigning.
+        A deadline that has passed shows that this process was paused. The other nodes may have
+        sent fetches or responses meanwhile, and must not be taken for silent. A leader then stays,
+        but is not confirmed until they fetch again. After a long pause, it resigns at once.
         """
         late_ms = 0 if self._deadline_ms is None else self.elapsed_ms(self._deadline_ms)
         if READ_MS < late_ms < self._timeouts.check_quorum_ms:

@@ -9,6 +9,7 @@ it does not lead, and continues if they elect no other leader.
 
     _match_offsets   voter -> end of the part of its log, on its disk, that equals the leader's
     _last_fetch_ms   voter -> time of its last fetch in this epoch
+    _owed_fetches    voter -> number of fetches until it is known to follow; see `is_confirmed`
     _delayed         node -> its fetch, if it waits for new records
     _queued          proposals to be written next
     _pending         proposals in the log that are not committed yet
@@ -99,6 +100,7 @@ class Leader:
         self._first_offset = log.end.offset
         self._match_offsets = dict.fromkeys(others, 0)
         self._last_fetch_ms = dict.fromkeys(self._match_offsets, now_ms)
+        self._owed_fetches = dict.fromkeys(self._match_offsets, 0)
         self.followers: set[int] = set()
         """The voters that have fetched in this epoch."""
         self.progress: dict[ReplicaKey, FetchProgress] = {}
@@ -177,9 +179,11 @@ class Leader:
     ) -> list[Effect]:
         """Respond to a fetch of this epoch, now or when there are new records."""
         sender, end = request.sender, request.end
+        if not is_voter and not self.is_confirmed(now_ms):
+            # A node that has lost its metadata cannot tell that a later epoch exists.
+            return [SendResponse(handle, RaftFetchResponse(self._epoch, self._me, NO_NODE))]
         if is_voter:
-            self._last_fetch_ms[sender.node_id] = now_ms
-            self.followers.add(sender.node_id)
+            self._note_fetch(sender.node_id, now_ms)
             if self._is_handing_over(now_ms):
                 self._sent_away.add(sender.node_id)
                 return [SendResponse(handle, RaftFetchResponse(self._epoch, self._me, NO_NODE))]
@@ -215,6 +219,15 @@ class Leader:
         until_ms = self._quorum_until_ms()
         return until_ms is None or now_ms < until_ms
 
+    def is_confirmed(self, now_ms: int) -> bool:
+        """Return whether a majority follows, as shown by fetches that are known to be recent.
+
+        A leader that was paused beyond its deadline reads fetches of any age, and may have been
+        replaced since. But a voter sends its next fetch only after the response to that one.
+        """
+        confirming = sum(each == 0 for each in self._owed_fetches.values())
+        return self.has_quorum(now_ms) and confirming >= self._followers_needed
+
     def deadline_ms(self) -> int | None:
         """Return when the leader must act next: `tick` is due, or the quorum is lost."""
         times = [self._quorum_until_ms(), *(each.until_ms for each in self._delayed.values())]
@@ -235,6 +248,13 @@ class Leader:
         unknown = [ProposalResult(handle, ProposalOutcome.UNKNOWN) for handle, _ in self._pending]
         refused = [ProposalResult(handle, ProposalOutcome.NOT_LEADER) for handle, _ in self._queued]
         return [*delayed, *unknown, *refused]
+
+    def _note_fetch(self, voter_id: int, now_ms: int) -> None:
+        if not self.has_quorum(now_ms):
+            self._owed_fetches = dict.fromkeys(self._owed_fetches, 2)
+        self._owed_fetches[voter_id] = max(self._owed_fetches[voter_id] - 1, 0)
+        self._last_fetch_ms[voter_id] = now_ms
+        self.followers.add(voter_id)
 
     def _is_handing_over(self, now_ms: int) -> bool:
         if self._full_since_ms is None:

@@ -158,8 +158,8 @@ class Peers:
         self.errors: dict[str, ControllerUnavailable] = {}
         """The last error of each node that did not respond to its last request."""
         self.refused: set[int] = set()
-        """The voters that have refused a connection since this node last found a leader other than
-        itself. Their processes have ended, and whatever answers there now is a new one."""
+        """The voters that have refused a connection since the last response of a leader. Their
+        processes have ended, and whatever answers there now is a new one."""
         self.created_ms: Callable[[], int | None] = lambda: None
         """Returns the time of this node's first committed metadata record, if it has one."""
         self._config = config
@@ -208,8 +208,6 @@ class Peers:
         time out, also if its node returns on another machine, and is elected again.
         """
         self._config.connector.resolver.prepare(host for host, _ in self.voters.values())
-        if leader_id != self._config.node_id:
-            self.refused.clear()
         if self._leader_epoch not in (None, epoch):
             for (node_id, purpose), link in self._links.items():
                 # The controller itself would take the end of a session's connection for a crash.
@@ -242,6 +240,8 @@ class Peers:
             response = await self.send_request(node_id, request, timeout_ms, on_progress)
             if isinstance(response, RaftFetchResponse):
                 check_fetched(response.batches)
+                if response.leader_id == node_id:
+                    self.refused.clear()  # That leader may register them again.
         except (NoAnswerInTime, ProtocolError):
             return None
         except ControllerUnavailable as error:

@@ -116,8 +116,8 @@ class QuorumState:
 
     def try_saving(self, metadata: MetadataLog) -> None:
         """Write and remove the temporary files of a vote, without a flush; raises StorageError."""
-        for path, content in self._contents(self.vote, metadata, metadata.end_offset).items():
-            temporary = self._files.write_temporary(path, content)
+        contents = self._contents(self.vote, metadata, metadata.end_offset)
+        for temporary in [self._files.write_temporary(*each) for each in contents.items()]:
             temporary.close()
             self._files.unlink(temporary.path)
 

@@ -55,14 +55,15 @@ each attempt is as slow as the last, so nothing would ever finish otherwise.
 Late votes are safe, because Raft's proof assumes nothing about the delay of a message:
 
 - A voter gives one vote in an epoch and never takes it back, so the epoch has at most one leader.
-- The voter has compared the candidate's log with its own, and from then on has acknowledged nothing
-  to an earlier leader. The candidate's log is still the one that it compared: only leaders and
-  followers change their logs, and a node forgets its votes when it becomes either.
+- The voter has compared the candidate's log with its own, and takes no more records from an earlier
+  leader. The candidate's log is still the one that it compared: only leaders and followers change
+  their logs, and a node forgets its votes when it becomes either.
 - It also forgets them in a new epoch and in a restart. So it leads at most once in an epoch, and
   never writes two different records with the same epoch and offset.
 - A later epoch may have a leader by then. A majority has saved that epoch, so the late winner
   commits nothing. It never becomes the active controller, and a starting node does not take its
-  log for current, because both need a committed record of its epoch.
+  log for current, because both need a committed record of its epoch (`Controller._apply_batch` and
+  `Controller._has_caught_up`).
 
 If a write fails because the disk is full, it has not happened (`write_failed`): its proposals fail,
 a vote is not granted, and a follower fetches again later. If it fails for another reason, the node
@@ -212,6 +213,10 @@ class Raft:
     def may_be_replaced(self) -> bool:
         """Return whether this node leads, but has let the others elect another leader."""
         return self._leader is not None and self._leader.may_be_replaced
+
+    def is_confirmed(self, now_ms: int) -> bool:
+        """Return whether this node leads, and knows that a majority has followed it recently."""
+        return self._leader is not None and self._leader.is_confirmed(now_ms)
 
     def has_heard_from(self, voter_id: int) -> bool:
         """Return whether this node leads, and a voter has fetched from it in this epoch."""
@@ -412,9 +417,12 @@ class Raft:
                 return effects + self._handle_message(handle, message, now_ms)
 
             # One write stores the epoch and the vote in it, which halves the time of a slow voter.
-            is_candidate = isinstance(message, VoteRequest) and not message.is_pre_vote
-            candidate = message.sender if is_candidate and self._may_support(message) else None
-            return self._save_vote(Vote(message.epoch, candidate), saved)
+            is_vote = (
+                isinstance(message, VoteRequest)
+                and not message.is_pre_vote
+                and self._may_support(message)
+            )
+            return self._save_vote(Vote(message.epoch, message.sender if is_vote else None), saved)
         match message:
             case VoteRequest():
                 return self._handle_vote_request(handle, message, now_ms)

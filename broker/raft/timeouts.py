@@ -1,7 +1,7 @@
 """The time limits of Raft, which all follow from four of Kafka's options. PURE.
 
 Safety does not depend on them, with one exception: a node that has lost its disk waits for
-`resignation_ms`, in which a replaced leader resigns. So all nodes should have the same limits.
+`check_quorum_ms`, in which a replaced leader resigns. So all nodes should have the same limits.
 """
 
 from typing import NamedTuple
@@ -53,15 +53,6 @@ class Timeouts(NamedTuple):
     def check_quorum_ms(self) -> int:
         """A leader resigns if no majority has fetched for this time: there may be a new leader."""
         return 2 * self.fetch_ms
-
-    @property
-    def resignation_ms(self) -> int:
-        """Maximum time from the last fetch of a majority to the resignation of a leader.
-
-        After a pause of its process, a leader counts the fetches that it reads only then. It does
-        so for up to `check_quorum_ms` after its deadline, and they last as long again.
-        """
-        return 3 * self.check_quorum_ms
 
     @property
     def handover_ms(self) -> int:

@@ -10,8 +10,7 @@ from minikafka.broker.controller.brokers import CLOSED_SESSION_MS
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from minikafka.broker.metadata.records import ProducerIdsReserved
 from minikafka.broker.raft.link import ControllerUnavailable
-from minikafka.broker.raft.messages import VoteRequest
-from minikafka.broker.raft.timeouts import DEFAULT_TIMEOUTS
+from minikafka.broker.raft.messages import EpochAndOffset, RaftFetchRequest, VoteRequest
 from minikafka.cli.majority import _lost_majority
 from minikafka.protocol.control import ReserveProducerIds
 from minikafka.transport.connector import Connector
@@ -143,13 +142,27 @@ def test_only_a_voter_that_refuses_connections_gets_a_short_session_too(fault):
     assert NetworkWorld(nodes=5).play(story) == []
 
 
-@played
-async def test_a_refusal_is_forgotten_once_there_is_a_controller(world):
-    first = world.controller
-    first.kill()
-    await successor_of(world, first)
-    await world.heal()
-    assert not any(controller_of(each).take_ended_voters() for each in world.machines)
+@pytest.mark.parametrize("role", ["follower", "controller"])
+def test_a_refusal_is_forgotten_before_the_next_election(role):
+    async def story(world):
+        first = world.controller
+        stopped, follower = world.others(first)
+        asking = first if role == "controller" else follower
+        stopped.kill()
+        await asyncio.sleep(0.1)
+        quorum = controller_of(asking).quorum
+        request = RaftFetchRequest(quorum.epoch, quorum.me, EpochAndOffset(0, 0), 0)
+        sending = quorum._send_to_node(stopped.config.node_id, request, lambda: None)
+        with pytest.raises(ControllerUnavailable):
+            await asking.process.create_task(sending)
+        assert controller_of(asking).ended_voters == {stopped.config.node_id}
+        await world.heal()
+        await asyncio.sleep(1)
+        world.change(world.node_links(first), is_cut=True)
+        await world.until(lambda: not controller_of(first).is_active)
+        assert not controller_of(asking).ended_voters
+
+    assert NetworkWorld().play(story) == []
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
@@ -219,16 +232,26 @@ def test_a_paused_node_reads_its_messages_before_it_misses_the_others(paused):
     assert NetworkWorld().play(story) == []
 
 
-@played
-async def test_the_fetches_from_before_a_long_pause_do_not_keep_a_leader_in_office(world):
-    first = world.controller
-    first.pause()
-    await asyncio.sleep(0.9)
-    world.change(world.node_links(first), is_cut=True)
-    await asyncio.sleep(DEFAULT_TIMEOUTS.resignation_ms / 1000 - 2)
-    first.resume()
-    await asyncio.sleep(0.1)
-    assert not controller_of(first).is_active
+@pytest.mark.parametrize("pause_s", [2.1, 3.5, 5])
+def test_the_fetches_from_before_a_pause_renew_no_lease(pause_s):
+    async def story(world):
+        first = world.controller
+        lease = parts_of(first.node).replicas.lease
+        world.change(world.node_links(first), delay_s=0.1)
+        await asyncio.sleep(2)
+        await world.until(lambda: not controller_of(first).quorum._raft._leader._delayed)
+        first.pause()  # The next fetches are on their way.
+        end_s = lease.end_s
+        await asyncio.sleep(0.5)
+        world.change(world.node_links(first), is_cut=True)
+        await asyncio.sleep(pause_s - 0.5)
+        first.resume()
+        await asyncio.sleep(0.1)
+        assert controller_of(first).is_active == (pause_s < 4)
+        await world.until(lambda: not controller_of(first).is_active)
+        assert lease.end_s == end_s
+
+    assert NetworkWorld().play(story) == []
 
 
 @played

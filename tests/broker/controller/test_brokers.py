@@ -183,6 +183,15 @@ def test_a_broker_leaves_when_it_leads_nothing():
     assert scene.liveness.state(1) is FENCED
 
 
+def test_a_broker_may_not_leave_while_it_is_being_unfenced():
+    scene = Scene()
+    scene.register(1, epoch=10)
+    for wants_to_leave in False, True:
+        beat = Heartbeat(1, 10, 10, wants_to_leave)
+        scene.liveness.heartbeat(beat, "first", leads=False, now_ms=0)
+    assert not scene.liveness.heartbeat_response(beat, leads=False).may_leave
+
+
 def test_a_broker_that_leaves_and_dies_is_fenced():
     scene = Scene()
     scene.live()

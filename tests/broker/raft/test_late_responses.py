@@ -221,3 +221,22 @@ def test_a_late_keep_alive_shows_the_leader_but_does_not_outlive_the_write():
     append.then(now_ms + 1000)
     diverging = RaftFetchResponse(1, key(1), 1, diverging=EpochAndOffset(1, 1))
     assert raft.receive_response(latest.number, diverging, now_ms + 1000) == []
+
+
+@pytest.mark.parametrize("voters", [3, 5])
+def test_a_leader_that_was_paused_serves_a_new_disk_only_after_recent_fetches(voters):
+    world = World(voters, initial_records=pins(voters))
+    world.elect(1)
+    raft = world.raft(1)
+    world.now_ms += 3000
+
+    def fetch(sender):
+        return world.ask(1, RaftFetchRequest(1, sender, raft.log.end, 0))
+
+    majority = [key(each) for each in range(2, voters // 2 + 2)]
+    for sender in [*majority, *majority, *majority[:-1]]:
+        assert not raft.is_confirmed(world.now_ms)
+        assert fetch(ReplicaKey(voters, "new disk")).leader_id == NO_NODE
+        assert fetch(sender).leader_id == 1
+    assert raft.is_confirmed(world.now_ms)
+    assert fetch(ReplicaKey(voters, "new disk")).leader_id == 1
