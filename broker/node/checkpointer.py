@@ -27,6 +27,7 @@ from ..log.topic_partition import TopicPartition
 from ..metadata.live_config import LiveConfig
 from ..raft.metadata_log import METADATA_LOG
 from ..replica.manager import ReplicaManager
+from ..replica.partition import Partition
 from ..replica.store import PartitionStore
 from ..runtime.process import ExpirationClock
 from ..runtime.step_type import Steps
@@ -156,7 +157,24 @@ class Checkpointer:
 
     async def save(self) -> None:
         """Save the offsets of all open logs; raises StorageError."""
-        await self._checkpoints.save(self._rows(), [*self._replicas.unserved, *self._opening])
+        rows, partitions = self._rows(), self._replicas.partitions.items()
+        restarted = [name for name, each in partitions if self._may_restart_again(each)]
+        for name in restarted:
+            del rows[name]
+        await self._checkpoints.save(rows, [*self._replicas.unserved, *self._opening, *restarted])
+
+    def _may_restart_again(self, partition: Partition) -> bool:
+        """Whether a follower has restarted at its leader's log start, and has copied nothing yet.
+
+        Its checkpoint then stays at 0. If the leader deletes more records, the next restart would
+        have to lower it again, with flushes that block the event loop. On a slow disk, that takes
+        so long that the follower of a busy queue would never catch up.
+        """
+        own = partition.log
+        is_empty = 0 < own.log_start_offset == own.log_end_offset
+        if not is_empty or self._live.config.node_id in partition.isr:
+            return False
+        return not any(self._checkpoints.find(partition.log_name).offsets)
 
     def save_now(self, others: Mapping[TopicPartition, Confirmed] | None = None) -> None:
         """Like `save`, but block the event loop; `others` are logs that are about to be opened."""

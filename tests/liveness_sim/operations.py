@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from itertools import count
 
-from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer
+from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer, TopicPartition
 from minikafka.client.work.runners import Tasks
 from minikafka.protocol.errors import ErrorCode
 from minikafka.tasks import Queue, QueueWorker
@@ -78,10 +78,12 @@ class Clients:
         stored = Counter[tuple[str, int]]()
         options = {"auto_offset_reset": "earliest", "isolation_level": "read_committed"}
         async with Consumer("orders", "bills", **self._options, **options) as consumer:
-            with suppress(TimeoutError):
-                while True:
-                    record = await asyncio.wait_for(consumer.getone(), 10)
-                    stored[record.topic, int(record.value)] += 1
+            partitions = [TopicPartition(e, n) for e in ("orders", "bills") for n in PARTITIONS]
+            for partition, end_offset in (await consumer.end_offsets(partitions)).items():
+                while consumer.positions().get(partition, 0) < end_offset:
+                    with suppress(TimeoutError):  # The last offset may be that of a marker.
+                        record = await asyncio.wait_for(consumer.getone(), 0.1)
+                        stored[record.topic, int(record.value)] += 1
         # A transaction writes its number to each partition.
         expected = {"orders": 1, "bills": len(PARTITIONS)}
         return (

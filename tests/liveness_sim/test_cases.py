@@ -5,7 +5,7 @@ import logging
 
 import pytest
 
-from minikafka import AdminClient, Consumer, NewTopic, Producer
+from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.broker.controller.brokers import CLOSED_SESSION_MS
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from minikafka.broker.metadata.records import ProducerIdsReserved
@@ -308,3 +308,30 @@ def test_only_a_node_that_refuses_connections_is_to_be_started(fault, caplog):
             assert (f"node {other.config.node_id}" in to_start) == (fault == "kill")
 
     assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_a_slow_follower_catches_up_although_its_leader_keeps_deleting(world):
+    first = world.controller
+    slow, options = world.others(first)[0], {"bootstrap_servers": world.bootstrap}
+    replicas = [e.config.node_id for e in (first, *world.others(first))]
+    partitions, deleting = [TopicPartition("queue", each) for each in range(3)], []
+
+    async def write_and_delete():
+        for each in partitions:
+            await producer.send_and_wait("queue", b"job", partition=each.partition)
+        await admin.delete_records(dict.fromkeys(partitions, -1))
+
+    async with AdminClient(**options) as admin, Producer(**options) as producer:
+        assignments = {0: replicas, 1: replicas[::-1], 2: replicas}
+        await admin.create_topics([NewTopic("queue", replica_assignments=assignments)])
+        await write_and_delete()
+        await world.shut_down(slow)
+        await write_and_delete()
+        slow.set_flush_s(1.5)
+        slow.start()
+        async with asyncio.timeout(150):
+            while not world.is_in_sync:
+                deleting.append(asyncio.create_task(write_and_delete()))
+                await asyncio.sleep(8)
+            await asyncio.gather(*deleting)

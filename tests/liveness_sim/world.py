@@ -33,7 +33,7 @@ from .plan import UNITS, Plan
 EARLIER_FAULT_S = 15
 HEALING_S = 90
 """The bound of each operation around an earlier fault, during which it may have to wait."""
-MIN_SLOW_S = 20
+MIN_SLOW_S = 10
 TLS_ROUND_TRIPS = 1
 log = logging.getLogger("minikafka.simulation")
 
@@ -96,7 +96,8 @@ class LivenessWorld(NetworkWorld):
             await self._fail_and_return(failure)
         self._speed_up()
         await self._attempt("start", self._repair, healing_s)
-        self.violations += await self._clients.lost_or_doubled()
+        async with asyncio.timeout(HEALING_S):
+            self.violations += await self._clients.lost_or_doubled()
 
     async def _earlier_fault(self, fault: Callable) -> None:
         self._inject(fault, self.random.choice(self.machines))
