@@ -79,8 +79,10 @@ class Clients:
         options = {"auto_offset_reset": "earliest", "isolation_level": "read_committed"}
         async with Consumer("orders", "bills", **self._options, **options) as consumer:
             partitions = [TopicPartition(e, n) for e in ("orders", "bills") for n in PARTITIONS]
-            for partition, end_offset in (await consumer.end_offsets(partitions)).items():
-                while consumer.positions().get(partition, 0) < end_offset:
+            # Unlike the consumer's, these ends include a transaction that still lacks markers.
+            ends = await self._admin.list_offsets(dict.fromkeys(partitions, -1))
+            for partition, end in ends.items():
+                while consumer.positions().get(partition, 0) < end.offset:
                     with suppress(TimeoutError):  # The last offset may be that of a marker.
                         record = await asyncio.wait_for(consumer.getone(), 0.1)
                         stored[record.topic, int(record.value)] += 1
