@@ -5,6 +5,7 @@ could not open segments any more, and producers would get errors. So a quarter i
 files. A new descriptor gets the lowest free number, which therefore tells how many are in use.
 """
 
+import errno
 import sys
 
 from ..hosting.system.sockets import SOCKETS_ARE_FILES, descriptor_limits
@@ -24,6 +25,16 @@ def descriptors_for_logs() -> int:
     """Return how many files may stay open, so that clients can still connect."""
     eighth = _descriptor_limit() // 8
     return max(_unreserved() - max(eighth, MIN_SPARE_DESCRIPTORS), eighth)
+
+
+def describe_shortage(error: OSError) -> str:
+    """Return which limit has caused EMFILE or ENFILE, and how to raise it."""
+    if error.errno == errno.ENFILE:
+        return "the system's limit of open files is reached: raise it (sysctl fs.file-max)"
+    return (
+        f"this process has reached its limit of {_descriptor_limit()} open files: raise it "
+        "(ulimit -n, or LimitNOFILE with systemd)"
+    )
 
 
 def _unreserved() -> int:

@@ -18,7 +18,7 @@ from typing import Generic, TypeVar
 
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
-from ..log.files import CorruptLog, StorageError
+from ..log.files import RETRY_OPEN_S, CorruptLog, OutOfDescriptors, StorageError
 from ..peers.leaders import partition_of
 from ..replica.partition import Partition
 from ..runtime.step_type import Steps
@@ -181,6 +181,10 @@ class Coordinator(ABC, Generic[ShardT]):
         try:
             await shard.wait_for_high_watermark()
             await self._background.finish(shard.load())
+        except OutOfDescriptors:
+            await asyncio.sleep(RETRY_OPEN_S)
+            self._load_again(shard)
+            return
         except (CorruptLog, ProtocolError, StorageError) as error:
             log.error(
                 "cannot load the groups or transactions in %s: %s; they are unavailable until the "

@@ -32,6 +32,7 @@ salvage             replaces damaged batches by empty ones: `minikafka log repai
 recompression       rewrites lz4 batches that Java cannot read: `minikafka log recompress`
 
 reserve             keeps space for the node's own files on a full volume
+spares              keeps file descriptors for changes that must not stop halfway
 system_calls        the calls through which `files` reaches the disk
 trash               deletes open files and renames their directories on a Windows drive
 ownership           gives the files that root creates to the node's user

@@ -141,6 +141,8 @@ class Round:
         """Replace `group` by one compacted segment; return False if it is no longer in the log."""
         log = self._log
         size_bytes = sum(segment.size_bytes for segment in group)
+        for ending in CLEANED_ENDING, SWAP_ENDING:
+            log.remove_stale_index(group[0].base_offset, ending)
         cleaned = log.create_segment(group[0].base_offset, CLEANED_ENDING)
         try:
             purged_offset = yield from self._write(cleaned, group, transactions)
@@ -153,8 +155,8 @@ class Round:
             return (yield from swap(log, group, [cleaned], aborted, on_replace))
         finally:
             if cleaned.ending and not log.holds([cleaned]):
-                cleaned.delete()
                 log.flush_directory_next()  # After a power failure, a .swap file would be used.
+                cleaned.delete()
 
     def _write(
         self, cleaned: Segment, group: Sequence[Segment], transactions: TransactionFilter
@@ -226,12 +228,13 @@ def swap(
     yield [log.directory]
     if not log.holds(old):
         return False
-    on_replace()
-    try:
-        log.replace(old, new, aborted)
-    except StorageError as error:
-        message = f"{error}; the next start completes the compaction of {log.directory}"
-        raise StorageFailed(message) from error
+    with log.indivisible():
+        on_replace()
+        try:
+            log.replace(old, new, aborted)
+        except StorageError as error:
+            message = f"{error}; the next start completes the compaction of {log.directory}"
+            raise StorageFailed(message) from error
     for segment in new:
         yield from _finish_swap(log, segment)
     return True

@@ -8,7 +8,14 @@ import asyncio
 import logging
 from contextlib import closing, suppress
 
-from ..log.files import TEMPORARY_ENDING, CorruptLog, Files, StorageError, StorageFailed
+from ..log.files import (
+    TEMPORARY_ENDING,
+    CorruptLog,
+    Files,
+    OutOfDescriptors,
+    StorageError,
+    StorageFailed,
+)
 from ..raft.metadata_log import MetadataLog
 from .image import Image
 from .snapshot import Snapshot, decode_snapshot, encode_snapshot, is_intact
@@ -82,5 +89,7 @@ class SnapshotFile:
     def _read(self) -> bytes:
         try:
             return self._files.read_bytes(self._path)
+        except OutOfDescriptors:
+            raise  # The file may be intact.
         except (FileNotFoundError, CorruptLog, StorageError):
             return b""

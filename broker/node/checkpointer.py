@@ -20,7 +20,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 
 from ..controller.controller import Controller
-from ..log.files import CorruptLog, DiskFull, StorageError, StorageFailed
+from ..log.files import CorruptLog, DiskFull, OutOfDescriptors, StorageError, StorageFailed
 from ..log.log import Log
 from ..log.recovery import Confirmed
 from ..log.topic_partition import TopicPartition
@@ -96,6 +96,7 @@ class Checkpointer:
         try:
             await finish(self._find_lost_files())
             self._replica_host.retry_unavailable()
+            self._replicas.files.at_checkpoint()
             await self._maintain_producers()
             await self._store.save_epochs(self._replicas.partitions.values())
             await self.save()
@@ -104,6 +105,8 @@ class Checkpointer:
                     reserve.fill()
         except StorageFailed as error:
             self._fail(error)
+        except OutOfDescriptors:
+            return  # `Files` has warned, and the next checkpoint tries again.
         except StorageError as error:
             log.error(
                 "cannot write the recovery checkpoints: %s; the next start will read more of the "

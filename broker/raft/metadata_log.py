@@ -238,7 +238,8 @@ class MetadataLog:
             self.log.check_truncation(offset)
         except CorruptLog as damage:
             raise StorageError(str(damage)) from damage
-        self.log.truncate_to(offset)
+        with self.log.indivisible():
+            self.log.truncate_to(offset)
         self._epochs = self.epochs_below(self.end_offset)
 
     def close(self) -> None:

@@ -42,8 +42,11 @@ async def rewrite(
     """
     async with damaged.writing:
         await damaged.flush_log()  # That includes the name of the next segment.
-        with closing(Rewriting(damaged, old, size_bytes)) as rewriting:
+        rewriting = Rewriting(damaged, old, size_bytes)
+        try:
             yield rewriting
+        finally:
+            await damaged.files.when_possible(rewriting.close)
 
 
 class Rewriting:
@@ -197,11 +200,12 @@ class Rewriting:
         """Delete the files of the new segments, unless `finish` has put them into the log."""
         if self._is_swapped:
             return
-        try:
-            for segment in self.new:
-                segment.delete()
-            if self._damaged.files.exists(self._unfinished_path):
-                abandon_swap(self._damaged.files, self._log.directory)
-        except StorageError as error:
-            raise StorageFailed(f"{error}; the next start ends the repair") from error
+        with self._log.indivisible():
+            try:
+                for segment in self.new:
+                    segment.delete()
+                if self._damaged.files.exists(self._unfinished_path):
+                    abandon_swap(self._damaged.files, self._log.directory)
+            except StorageError as error:
+                raise StorageFailed(f"{error}; the next start ends the repair") from error
         self._log.flush_directory_next()  # After a power failure, a .swap file would be used.

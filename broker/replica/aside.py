@@ -78,15 +78,16 @@ def truncate_to(files: Files, partition: Partition, offset: int) -> list[str]:
     if offset <= log.log_start_offset:
         return restart_at(files, partition, offset)
     staying = [each for each in log.segments if each.base_offset <= offset]
-    copies = _copy_end(files, partition, offset)
-    try:
-        partition.storage.before_truncation(partition, offset)
-    except StorageError:
-        for path in copies:  # Otherwise each attempt would leave a copy.
-            files.unlink(path)
-        raise
-    with _renamed(files, log, log.segments[len(staying) :], CUT_ENDING) as renamed:
-        following.truncate_to(partition, offset)
+    with log.indivisible():
+        copies = _copy_end(files, partition, offset)
+        try:
+            partition.storage.before_truncation(partition, offset)
+        except StorageError:
+            for path in copies:  # Otherwise each attempt would leave a copy.
+                files.unlink(path)
+            raise
+        with _renamed(files, log, log.segments[len(staying) :], CUT_ENDING) as renamed:
+            following.truncate_to(partition, offset)
     return copies + renamed
 
 
@@ -99,7 +100,8 @@ def restart_at(
     if the log is unchanged, and StorageFailed if the node must stop.
     """
     partition.storage.before_truncation(partition, 0)
-    with _renamed(files, partition.log, partition.log.segments, ending) as renamed:
+    log = partition.log
+    with log.indivisible(), _renamed(files, log, log.segments, ending) as renamed:
         following.restart_at(partition, offset)
     return renamed
 

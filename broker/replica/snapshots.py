@@ -15,7 +15,7 @@ from ...protocol.batch import MAX_SEQUENCE, BatchHeader
 from ...protocol.markers import Marker
 from ..log.aborted import AbortedTransactions
 from ..log.checkpoints import ProducerEntry, decode_snapshot, encode_snapshot, snapshot_name
-from ..log.files import CorruptLog, Files, StorageError, StorageFailed
+from ..log.files import CorruptLog, Files, OutOfDescriptors, StorageError, StorageFailed
 from ..log.log import Log
 from ..log.scan import MAX_OFFSET
 from ..log.steps import LogSteps, Pace
@@ -224,6 +224,8 @@ class Snapshots:
             self._remove_old(opened, saved_recovery_point)
         except StorageFailed:
             raise
+        except OutOfDescriptors:
+            pass  # The file is complete or missing, and the next start can do without it.
         except StorageError as error:
             log.warning(
                 "cannot write a producer snapshot: %s; the next start will read more of the log",

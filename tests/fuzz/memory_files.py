@@ -100,6 +100,9 @@ class MemoryFiles(Files):
     def fsync_directory(self, path: str) -> None:
         pass
 
+    def hold_spares(self, directory: str) -> None:
+        pass
+
     def lock(self, path: str) -> File:
         return self.open(path, create=True)
 

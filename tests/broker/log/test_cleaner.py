@@ -460,6 +460,14 @@ def test_a_flipped_bit_ends_the_round(files, log, position):
     assert not list(path.parent.glob("*.cleaned"))
 
 
+@pytest.mark.parametrize("ending", [".cleaned", ".swap"])
+def test_a_compacted_segment_does_not_take_over_a_stale_transaction_index(files, log, ending):
+    """A deletion leaves it if no descriptor is free to flush the directory."""
+    Path(log.segments[0].path("txnindex") + ending).write_bytes(b"stale")
+    compact(files, round_of(log))
+    assert list(Path(log.directory).glob("*.txnindex*")) == []
+
+
 def test_a_full_disk_changes_nothing(log, directory):
     class Full(File):
         """A file without free space."""
