@@ -31,7 +31,7 @@ from ...protocol.records import Record as LogRecord
 from ...transport.addresses import Address
 from ...transport.timeouts import wait_in_steps
 from ..log import checkpoints
-from ..log.files import CorruptLog, Files, StorageError
+from ..log.files import CorruptLog, Files, OutOfDescriptors, StorageError
 from ..log.log import Log
 from ..log.recovery import Confirmed
 from ..metadata.image import MAX_DELETED_TOPICS, Image
@@ -680,6 +680,8 @@ class Controller:
                         await self._apply_batch(epoch, records)
                 except CorruptLog as damage:
                     await self._wait_for_repair(damage)
+                except OutOfDescriptors:  # for an older segment
+                    await asyncio.sleep(REPLAY_RETRY_S)
                 if self._needs_snapshot:
                     await self._snapshots.save(self.image, self._log, self.committed_offset)
         except (CorruptLog, StorageError, ProtocolError, UnknownRecord) as error:

@@ -26,7 +26,7 @@ from typing import Any
 from ...protocol.batch import read_header
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import iterate
-from ..log.files import CorruptLog, StorageError, StorageFailed
+from ..log.files import CorruptLog, OutOfDescriptors, StorageError, StorageFailed
 from ..runtime.tasks import guarded, start_task
 from .leader import FetchProgress
 from .link import ControllerUnavailable
@@ -391,8 +391,8 @@ class RaftDriver:
         if read is not None and isinstance(response, RaftFetchResponse):
             try:
                 response = replace(response, batches=self._log.read(*read))
-            except CorruptLog:
-                return  # The log has reported it, and the request times out.
+            except (CorruptLog, OutOfDescriptors):
+                return  # It has been reported, and the request times out.
         handle.set_result(response)
 
     def _finish_proposal(self, result: ProposalResult) -> None:
