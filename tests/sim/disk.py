@@ -224,6 +224,11 @@ class SimulatedDisk:
         if opened is not None and opened.locks:
             self._locked.discard(opened.node)  # type: ignore[arg-type] # only files are locked
 
+    @property
+    def open_count(self) -> int:
+        """The number of open descriptors."""
+        return len(self._open)
+
     def end_process(self) -> None:
         """Close all descriptors and release all locks, because the process has ended."""
         self._open.clear()

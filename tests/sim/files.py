@@ -71,7 +71,7 @@ class SimulatedFiles(Files):
             return capacity_bytes, capacity_bytes - self.disk.used_bytes()
         return 1 << 40, 1 << 39
 
-    async def flush(self, files: Sequence[File | str], *, has_records: bool = False) -> None:
+    async def _flush_once(self, files: Sequence[File | str], *, has_records: bool) -> None:
         if self._is_held:
             self.held.append(asyncio.get_running_loop().create_future())
             await self.held[-1]
