@@ -9,6 +9,7 @@ Senders and workers alike read the variables at the first use of a queue. So an 
 them while it is imported, as `load_dotenv()` does.
 """
 
+import logging
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -26,6 +27,8 @@ from ..client.options.security import connector_of
 from ..client.options.security_options import SecurityOptions, security_options_of
 from ..client.work.clock import REAL_CLOCK, Clock, time_s
 from ..transport.connector import Connector
+
+log = logging.getLogger("minikafka.tasks")
 
 
 @dataclass(frozen=True, eq=False)
@@ -94,9 +97,14 @@ def find_cluster(servers: str | list[str] | None, security: SecurityOptions) -> 
     in_file = next(filter(None, map(config.get, SERVERS_NAMES)), None)
     in_option = in_file if given.config is not None and given.variable is None else None
     in_variables = os.environ.get(BOOTSTRAP_VARIABLE) or in_file
+    found = servers or given.servers or in_option or in_variables
+    if not found and servers is not None:  # Unlike a client, a queue accepts an empty list.
+        log.warning(
+            "bootstrap_servers is empty, so the queue uses %s: pass the addresses of your brokers",
+            DEFAULT_SERVERS,
+        )
     return QueueCluster(
-        servers or given.servers or in_option or in_variables or DEFAULT_SERVERS,
-        connector_of(security or security_options_of(config)),
+        found or DEFAULT_SERVERS, connector_of(security or security_options_of(config))
     )
 
 
