@@ -246,6 +246,7 @@ class ConsumerSession:
         self._selection = None
         self.fetcher.positions.unsubscribe()
         names = list(names)
+        self.network.metadata.watch(())
         self.network.track(name.topic for name in names)
         self._find_positions(self._subscription.assign(names))
 

@@ -18,9 +18,9 @@ Invariants:
   MAX_BACKOFF_MS while responses stay incomplete.
 - Requests name only the topics that the client uses, since a cluster may have more topics than a
   client can store. After `track_all`, the table has exactly the topics of the last response.
-- A topic that the client has not used for MAX_IDLE_MS is forgotten. Topics that a consumer has
-  subscribed to or been assigned are kept until it closes. A broker may create each topic in a
-  request, so naming an unused one would bring it back after its deletion.
+- A topic that the client has not used for MAX_IDLE_MS is forgotten.
+- A request may create only the topics that the client needs now: those that it reads, and unknown
+  ones that it is about to use. Any other topic would come back after its deletion.
 """
 
 import math
@@ -122,8 +122,12 @@ class Metadata:
         self._has_lost_broker = False
         self._distrusted: set[str] = set()
         self._never_created: set[str] = set()
-        self._may_create = False
-        """Whether the last request has let the broker create topics."""
+        self._read: set[str] = set()
+        self._watched: set[str] = set()
+        self._awaited: set[str] = set()
+        """The topics that were unknown when they were used, until they are known."""
+        self._missing: set[str] = set()
+        self._was_creating_turn = False
         self._tracked: dict[str, float] = {}
         """When to forget each topic in requests: MAX_IDLE_MS after its last use, or never."""
         self._tracks_all = False
@@ -145,12 +149,17 @@ class Metadata:
         """How many refreshes in a row have failed or left something unknown."""
 
     def track(self, topics: Iterable[str]) -> None:
-        """Request and store these topics from the next refresh on."""
-        self._track(topics, math.inf)
+        """Request and store the topics that a consumer reads, instead of those that it read."""
+        self._read = self._track(topics, math.inf)
+
+    def watch(self, topics: Iterable[str]) -> None:
+        """Like `track`, for those that a group's leader assigns; no request creates them."""
+        self._watched = self._track(topics, math.inf)
 
     def use(self, topics: Iterable[str], now_ms: int) -> None:
         """Request and store these topics, until they have not been used for MAX_IDLE_MS."""
-        self._track(topics, now_ms + MAX_IDLE_MS)
+        names = self._track(topics, now_ms + MAX_IDLE_MS)
+        self._awaited.update(names.difference(self.topics))
 
     def track_all(self) -> None:
         """Request and store every topic of the cluster from the next refresh on.
@@ -194,13 +203,16 @@ class Metadata:
         self._forget_idle(now_ms)
         self._requested_all = self._tracks_all
         names, may_create = set(self._tracked), self._allow_auto_create
-        if may_create and names & self._never_created:
+        creatable = names & (self._read | self._awaited) - self._never_created
+        missing = set[str]()
+        if may_create and names != creatable and not self._tracks_all:
             # One flag applies to all topics of a request, so the two kinds take turns.
-            others = names - self._never_created
-            may_create = not self._may_create and not others <= self.topics.keys()
-            if may_create:
-                names, self._refresh_requested = others, True
-        self._may_create = may_create
+            missing = set(filter(self._may_appear, creatable))
+            may_create = bool(missing) and not self._was_creating_turn
+            names = creatable if may_create else names - missing
+            self._has_new_topics = not may_create and not missing <= self.errors.keys()
+        self._was_creating_turn = may_create and bool(missing)
+        self._missing, self._refresh_requested = missing, bool(missing)
         topics = [MetadataRequestTopic(name=name) for name in sorted(names)]
         return MetadataRequest(
             topics=None if self._tracks_all else topics, allow_auto_topic_creation=may_create
@@ -224,6 +236,7 @@ class Metadata:
             self._keep_only({topic.name for topic in response.topics})
         incomplete = [topic.name for topic in response.topics if self._update_topic(topic)]
         is_incomplete = any(name in self._tracked or not self._requested_all for name in incomplete)
+        is_incomplete |= any(map(self._may_appear, self._missing))
         self._incomplete_count = self._incomplete_count + 1 if is_incomplete else 0
         self._refresh_requested |= is_incomplete
 
@@ -273,7 +286,7 @@ class Metadata:
             return self._has_lost_broker
         return any(self.leader(*each) not in (None, *nodes) for each in partitions)
 
-    def _track(self, topics: Iterable[str], until_ms: float) -> None:
+    def _track(self, topics: Iterable[str], until_ms: float) -> set[str]:
         names = set(topics)
         new = names - self._tracked.keys()
         if len(self._tracked) + len(new) > MAX_TRACKED_TOPICS:
@@ -281,13 +294,23 @@ class Metadata:
         self._has_new_topics |= bool(new)
         for name in names:
             self._tracked[name] = max(until_ms, self._tracked.get(name, 0))
+        return names
+
+    def _may_appear(self, name: str) -> bool:
+        """Return whether a topic is unknown, and the cluster has not refused it for good."""
+        error = self.errors.get(name)
+        return name not in self.topics and (error is None or METADATA[error].asks_again)
 
     def _forget_idle(self, now_ms: int) -> None:
-        for name in [name for name, until_ms in self._tracked.items() if until_ms <= now_ms]:
-            del self._tracked[name]
-            self.errors.pop(name, None)
-            if not self._tracks_all:
-                self.topics.pop(name, None)
+        for name, until_ms in list(self._tracked.items()):
+            if until_ms == math.inf and name not in self._read and name not in self._watched:
+                self._tracked[name] = now_ms + MAX_IDLE_MS  # Its last commits may need its id.
+            elif until_ms <= now_ms:
+                del self._tracked[name]
+                self._awaited.discard(name)
+                self.errors.pop(name, None)
+                if not self._tracks_all:
+                    self.topics.pop(name, None)
 
     def _keep_only(self, names: set[str | None]) -> None:
         """Remove all other topics, after a response that names every topic."""
@@ -305,10 +328,13 @@ class Metadata:
             self.errors[topic.name] = error_code_of(topic.error_code)
             if topic.error_code in _GONE:
                 self.topics.pop(topic.name, None)
+                if not any(topic.name in e for e in (self._read, self._watched, self._awaited)):
+                    return False
             return METADATA[topic.error_code].asks_again
         known = None if topic.name in self._distrusted else self.topics.get(topic.name)
         info = _newer(known, topic_of(topic))
         self._distrusted.discard(topic.name)
+        self._awaited.discard(topic.name)
         self.errors.pop(topic.name, None)
         self.topics[topic.name] = info
         return any(partition.leader not in self.brokers for partition in info.partitions)

@@ -212,4 +212,59 @@ def test_no_request_that_may_create_topics_names_one_that_is_never_created():
     requests.append(metadata.request(0))
     assert [
         ([topic.name for topic in each.topics], each.allow_auto_topic_creation) for each in requests
-    ] == [(["t"], True), (["letters", "t"], False), (["letters", "t"], False)]
+    ] == [(["t"], True), (["letters"], False), (["letters", "t"], False)]
+
+
+def creatable(metadata: Metadata, now_ms: int) -> list[str | None]:
+    """Return the topics that a refresh at this time may create."""
+    request = metadata.request(now_ms)
+    return [topic.name for topic in request.topics if request.allow_auto_topic_creation]
+
+
+def response_without(name: str, error: ErrorCode) -> MetadataResponse:
+    response = response_of()
+    response.topics[0].name, response.topics[0].error_code = name, error
+    return response
+
+
+def test_a_topic_that_a_consumer_has_left_is_kept_for_a_while_but_not_created():
+    metadata = new_metadata()
+    metadata.track(["t"])
+    metadata.update(response_of(partition(0, 1)), 0)
+    metadata.track([])
+    assert creatable(metadata, 0) == []
+    assert names_in_request(metadata, MAX_IDLE_MS - 1) == ["t"]
+    assert names_in_request(metadata, MAX_IDLE_MS) == []
+
+
+def test_a_deleted_topic_is_neither_created_nor_awaited_until_its_next_use():
+    metadata = new_metadata()
+    metadata.use(["t"], 0)
+    assert creatable(metadata, 0) == ["t"]
+    metadata.update(response_of(partition(0, 1)), 0)
+    assert creatable(metadata, 0) == []
+    metadata.update(response_without("t", ErrorCode.UNKNOWN_TOPIC_OR_PARTITION), 0)
+    assert metadata.refresh_at_ms(0) == 1000
+    metadata.use(["t"], 0)
+    assert creatable(metadata, 0) == ["t"]
+
+
+def test_a_groups_leader_keeps_the_topics_of_other_members_without_creating_them():
+    metadata = new_metadata()
+    metadata.track(["own"])
+    metadata.watch(["own", "other"])
+    assert creatable(metadata, 0) == ["own"]
+    assert names_in_request(metadata, 0) == ["other"]
+    metadata.request(MAX_IDLE_MS)
+    assert names_in_request(metadata, 3 * MAX_IDLE_MS) == ["other"]
+
+
+def test_turns_for_a_topic_that_stays_missing_back_off():
+    metadata = new_metadata()
+    metadata.use(["t"], 0)
+    metadata.update(response_of(partition(0, 1)), 0)
+    metadata.use(["missing"], 0)
+    for _ in range(20):
+        unknown = response_without("missing", ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        metadata.update(unknown if creatable(metadata, 0) else response_of(partition(0, 1)), 0)
+    assert metadata.refresh_at_ms(0) == MAX_BACKOFF_MS
