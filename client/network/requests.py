@@ -35,12 +35,12 @@ from ...protocol.api.offset_for_leader_epoch import (
     OffsetForLeaderEpochRequestTopic,
     OffsetForLeaderEpochResponse,
 )
-from ...protocol.errors import KafkaError
+from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.primitives import NO_EPOCH
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import KafkaTimeout, last_error, reason_of
-from .metadata import MAX_TRACKED_TOPICS, Metadata
+from .metadata import MAX_TRACKED_TOPICS, Metadata, error_code_of
 from .network import ANY_NODE, CONNECT_MS, CONTROLLER, Network
 from .outcome import Outcome
 from .reactions import ADMIN, ADMIN_CHANGE, LIST_OFFSETS, OFFSET_FOR_LEADER_EPOCH, Reactions
@@ -131,10 +131,12 @@ async def change(
         connection = await network.live_connection(node_id, max(deadline_ms - network.now_ms(), 1))
         with Watch(network.loop, network.retry_log.note_delay):
             outcomes = await send_change(connection, max(deadline_ms - network.now_ms(), 1))
-        has_moved = any(ADMIN_CHANGE[outcome.error_code].asks_again for outcome in outcomes)
+        codes = {error_code_of(outcome.error_code) for outcome in outcomes}
+        has_moved = any(ADMIN_CHANGE[code].asks_again for code in codes)
+        if has_moved or ErrorCode.REQUEST_TIMED_OUT in codes:
+            network.avoid(connection.address)  # It may be cut off, and name itself as controller.
         if not has_moved or network.now_ms() >= deadline_ms:
             return outcomes
-        network.request_refresh()
         await _pause(network, deadline_ms)
 
 
