@@ -126,7 +126,7 @@ class Positions:
         ]
         try:
             if selection is not None:
-                await self._wait_for_metadata(selection)
+                await self.wait_for_topics(selection)
                 names = selection.partitions(metadata.topics)
             ids = {name: metadata.topic_id(name.topic) for name in names}
             times = dict.fromkeys(names, LATEST)
@@ -140,14 +140,21 @@ class Positions:
         }
         first.note_ends(ends, is_complete=len(ends) == len(names))
 
-    async def _wait_for_metadata(self, selection: TopicSelection) -> None:
-        """Wait until it is known which of the selected topics exist; raises KafkaTimeout."""
-        network, metadata = self._network, self._network.metadata
-        deadline_ms = network.now_ms() + LEADER_WAIT_MS
+    async def wait_for_topics(self, selection: TopicSelection, grace_ms: int = 0) -> None:
+        """Wait until it is known which of the selected topics exist; raises KafkaTimeout.
+
+        A missing topic gets `grace_ms` to appear, because it may have just been created.
+        """
+        network, metadata, began_ms = self._network, self._network.metadata, self._network.now_ms()
         if selection.pattern is not None:
             await network.refresh(LEADER_WAIT_MS)
-        while set(selection.topics).difference(metadata.topics, metadata.errors):
-            if not await network.changed.wait(deadline_ms):
+        while missing := set(selection.topics).difference(metadata.topics):
+            has_errors = missing <= metadata.errors.keys()
+            if not await network.changed.wait(
+                began_ms + (grace_ms if has_errors else LEADER_WAIT_MS)
+            ):
+                if has_errors:
+                    return
                 raise KafkaTimeout(f"no metadata within {LEADER_WAIT_MS} ms")
 
     def take_uncommitted(self) -> list[PartitionState]:

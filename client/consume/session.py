@@ -37,14 +37,13 @@ from ..group.coordinator import Coordinator
 from ..group.driver import MembershipDriver
 from ..group.member import BLOCKED_LOOP, Change, MemberSettings
 from ..group.offsets import GroupMetadata, Offsets
-from ..network.network import Network
+from ..network.network import UNKNOWN_TOPIC_GRACE_MS, Network
 from ..network.reactions import METADATA
 from ..network.requests import LATEST
 from .commits import Commits
 from .fetcher import Fetcher, FetcherSettings
 from .first_assignment import HANDOVER_MS
 from .idle_members import LocalMember
-from .positions import LEADER_WAIT_MS
 from .start_commits import StartCommits
 from .subscription import PartitionState, Subscription, TopicSelection
 
@@ -161,8 +160,9 @@ class ConsumerSession:
         network.on_change.insert(0, self._update_topics)
         positions = self.fetcher.positions
         if self.group is None:
-            if positions.starts_at_end:
-                await self._wait_for_topics()  # A pattern has no partitions before that.
+            if selection is not None and positions.starts_at_end:
+                with contextlib.suppress(KafkaError):  # A pattern has no partitions before that.
+                    await positions.wait_for_topics(selection)
             await positions.find()
         elif positions.starts_at_end:
             await positions.note_ends(selection)
@@ -188,23 +188,16 @@ class ConsumerSession:
 
     async def prepare_seek(self, time: int) -> None:
         """Let a seek to EARLIEST or LATEST include the partitions that are not assigned yet."""
-        if self.group is None:
-            await self._wait_for_topics()  # Their metadata assigns the partitions.
-        elif self.awaits_first_assignment:
-            self.fetcher.positions.first_assignment.seek(time)
-            if time == LATEST:
-                await self._wait_for_topics()
-                await self.fetcher.positions.note_ends(self._selection)
-
-    async def _wait_for_topics(self) -> None:
-        """Wait briefly for the metadata of the subscribed topics, which need not exist yet."""
-        if (selection := self._selection) is None:
-            return
-        with contextlib.suppress(KafkaError):
-            if selection.pattern is not None:
-                await self.network.refresh(LEADER_WAIT_MS)
-            for name in selection.topics:
-                await self.network.topic(name, LEADER_WAIT_MS)
+        positions = self.fetcher.positions
+        if self.awaits_first_assignment:
+            positions.first_assignment.seek(time)
+        notes_ends = self.awaits_first_assignment and time == LATEST
+        # Without a group, the metadata of the topics assigns the partitions.
+        if self._selection is not None and (self.group is None or notes_ends):
+            with contextlib.suppress(KafkaError):
+                await positions.wait_for_topics(self._selection, UNKNOWN_TOPIC_GRACE_MS)
+        if notes_ends:
+            await positions.note_ends(self._selection)
 
     def _select(self, selection: TopicSelection, listener: RebalanceListener | None) -> None:
         self._selection = selection

@@ -26,32 +26,33 @@ class Facts(NamedTuple):
 def choose_start(facts: Facts) -> OffsetAndMetadata | int | None:
     """Return an offset, a time to look up, or None if the program has to seek.
 
-    The first row that applies decides:
+    The first row that applies decides. Programs rely on each of them, so the table is frozen:
 
-    | if                                                   | the consumer starts at      |
-    |------------------------------------------------------|-----------------------------|
-    | the group has committed an offset                    | that offset                 |
-    | a worker gets back a partition that has no commit    | its previous start          |
-    | `seek_to_beginning()` came before the first read     | the oldest record           |
-    | `seek_to_end()` came before the first read           | the end at that call        |
-    | without a group, the partition was added to a topic  | the oldest record           |
-    | with `"latest"`, the partition or its topic is new   | the oldest record           |
-    | with `"latest"`, the topic may have been hidden      | the time it was last absent |
-    | with `"latest"`, it is in the first assignment       | the end at `start`          |
-    | with `"latest"`, the topic was created again         | the oldest record           |
-    | none of these                                        | `auto_offset_reset`         |
+    | row       | if                                                  | the consumer starts at     |
+    |-----------|-----------------------------------------------------|----------------------------|
+    | committed | the group has committed an offset                   | that offset                |
+    | worker    | a worker gets back a partition that has no commit   | its previous start         |
+    | beginning | `seek_to_beginning()` came before the first read    | the oldest record          |
+    | end       | `seek_to_end()` came before the first read          | the end at that call       |
+    | added     | without a group, the partition was added to a topic | the oldest record          |
+    | new       | with `"latest"`, the partition or its topic is new  | the oldest record          |
+    | hidden    | with `"latest"`, the topic may have been hidden     | when it was last absent    |
+    | first     | with `"latest"`, it is in the first assignment      | the end at `start`         |
+    | recreated | with `"latest"`, the topic was created again        | the oldest record          |
+    | default   | none of these                                       | `auto_offset_reset`        |
     """
     is_latest = facts.reset_to == LATEST
     is_new = is_latest and facts.new_since is not None
-    rows = (
-        (facts.committed is not None, facts.committed),
-        (facts.worker_start is not None, facts.worker_start),
-        (facts.seek_time == EARLIEST, EARLIEST),
-        (facts.seek_time == LATEST, facts.noted_end or facts.new_since or LATEST),
-        (facts.is_added_without_group, EARLIEST),
-        (is_new and (facts.new_since == EARLIEST or facts.is_recreated), EARLIEST),
-        (is_new, facts.new_since),
-        (is_latest and facts.noted_end is not None, facts.noted_end),
-        (is_latest and facts.is_recreated, EARLIEST),
-    )
-    return next((start for applies, start in rows if applies), facts.reset_to)
+    rows = {
+        "committed": (facts.committed is not None, facts.committed),
+        "worker": (facts.worker_start is not None, facts.worker_start),
+        "beginning": (facts.seek_time == EARLIEST, EARLIEST),
+        "end": (facts.seek_time == LATEST, facts.noted_end or facts.new_since or LATEST),
+        "added": (facts.is_added_without_group, EARLIEST),
+        "new": (is_new and (facts.new_since == EARLIEST or facts.is_recreated), EARLIEST),
+        "hidden": (is_new, facts.new_since),
+        "first": (is_latest and facts.noted_end is not None, facts.noted_end),
+        "recreated": (is_latest and facts.is_recreated, EARLIEST),
+        "default": (True, facts.reset_to),
+    }
+    return next(start for applies, start in rows.values() if applies)

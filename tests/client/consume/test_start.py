@@ -1,5 +1,7 @@
 """The rule for a consumer's start, with every combination of the facts."""
 
+import inspect
+import re
 from itertools import product
 from pathlib import Path
 
@@ -39,8 +41,17 @@ def test_every_combination_of_the_facts():
         assert choose_start(facts) == expected(facts), facts
 
 
+def table():
+    lines = [line for line in choose_start.__doc__.splitlines() if "|" in line]
+    return [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines]
+
+
+def test_the_code_has_the_rows_of_its_docstring_in_the_same_order():
+    names = re.findall(r'^ +"(\w+)": \(', inspect.getsource(choose_start), re.MULTILINE)
+    assert names == [name for name, _, _ in table()[2:]]
+
+
 def test_the_reference_has_the_same_table():
     reference = Path(__file__).parents[3] / "docs" / "consumer-reference.md"
-    lines = choose_start.__doc__.splitlines()
-    head, _, *rows = (" ".join(line.split()) for line in lines if "|" in line)
+    head, _, *rows = (f"| {condition} | {start} |" for _, condition, start in table())
     assert "\n".join([head, "|---|---|", *rows, "\n"]) in reference.read_text(encoding="utf-8")
