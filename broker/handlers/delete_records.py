@@ -81,7 +81,12 @@ async def handle(
 
 
 async def _flush_acknowledged(offsets: dict[str, dict[int, int]], context: Context) -> None:
-    """Wait for the flush of records to delete: acks=1 comes before it, the high watermark after."""
+    """Wait for the flush of records to delete: acks=1 comes before it, the high watermark after.
+
+    ListOffsets waits for the high watermark instead, and only briefly. That is not enough here: on
+    a slow disk, the deletion would miss acknowledged records. And ListOffsets cannot flush as this
+    does, because monitors call it so often that it would double the flushes.
+    """
     unflushed: list[Partition] = []
     for name, partitions in offsets.items():
         for index, offset in partitions.items():

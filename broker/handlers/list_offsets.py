@@ -89,6 +89,7 @@ async def handle(
 
 
 async def _wait_for_flushes(request: ListOffsetsRequest, replicas: ReplicaManager) -> None:
+    """Wait briefly for the running flushes; `delete_records` says why it starts its own."""
     if replicas.faults.disk.hangs:
         return
     ends = {
