@@ -160,7 +160,10 @@ class QuorumState:
 
     async def _save(self, contents: dict[str, bytes]) -> None:
         files = self._files
-        written: list[File] = [files.write_temporary(*each) for each in contents.items()]
+        # Without the wait, `after_append` would leave an old manifest, which counts as damaged.
+        written: list[File] = await files.when_possible(
+            lambda: [files.write_temporary(*each) for each in contents.items()]
+        )
         await files.flush(written)
         for temporary, path in zip(written, contents, strict=True):
             temporary.close()
