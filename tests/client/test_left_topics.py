@@ -92,3 +92,15 @@ def test_a_producer_creates_only_the_topics_to_which_it_sends(topic, max_age_ms)
             await asyncio.sleep(2)
 
     assert play(use_and_leave) == [topic]
+
+
+def test_a_response_counts_although_a_lagging_broker_has_denied_its_topic_meanwhile():
+    async def use_and_leave(options, delete):
+        async with Producer(**options, enable_idempotence=False, linger_ms=0) as producer:
+            await producer.send_and_wait("old", b"pears", timestamp_ms=EPOCH_MS)
+            delivery = await producer.send("old", b"plums", timestamp_ms=EPOCH_MS)
+            await asyncio.sleep(0.0001)  # The request is on its way.
+            del producer._running.network.metadata.topics["old"]
+            assert (await delivery).offset == 1
+
+    assert play(use_and_leave) == ["old"]
