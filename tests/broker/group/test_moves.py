@@ -299,6 +299,32 @@ def test_a_slow_commit_times_out_and_counts_in_the_order_of_the_log(
     run_stepped(test)
 
 
+def test_a_commit_waits_longer_only_if_the_last_write_was_slow(tmp_path: Path) -> None:
+    async def test(loop: SteppedLoop) -> None:
+        async with serving(tmp_path / "node") as node:
+
+            async def commit_within(seconds: float) -> list[ErrorCode]:
+                log = offsets_partition(node).log
+                offset = log.log_end_offset
+                answers = commit(node, offset)
+                await until(lambda: log.flushed_offset > offset)
+                loop.advance(seconds)
+                await node.call(MetadataRequest(topics=[]))  # The timers that are due have run.
+                replicate(node)
+                await until(lambda: answers and offset_of(node) == offset)
+                return answers
+
+            await begin(node)
+            change(node, OFFSETS_TOPIC, INDEX, replicas=[1, OTHER], isr=[1, OTHER])
+            late_s = WRITE_TIMEOUT_MS / 1000 + 0.1
+            assert await commit_within(late_s) == [ErrorCode.COORDINATOR_NOT_AVAILABLE]
+            assert await commit_within(late_s) == [ErrorCode.NONE]
+            assert await commit_within(0) == [ErrorCode.NONE]
+            assert await commit_within(late_s) == [ErrorCode.COORDINATOR_NOT_AVAILABLE]
+
+    run_stepped(test)
+
+
 async def committed_in_transaction(node: ServedNode, offset: int) -> None:
     """Let a producer commit an offset in a transaction that stays open."""
     answers: list[ErrorCode] = []

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -14,10 +15,18 @@ from minikafka.broker.controller import brokers
 from minikafka.broker.controller.brokers import unregister_broker
 from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.node import cluster_member as session_module
-from minikafka.broker.node.cluster_member import BrokerIdTaken, BrokerSession
-from minikafka.protocol.control import Heartbeat, Refused, RegisterBroker, Registered
+from minikafka.broker.node.cluster_member import RETRY_S, BrokerIdTaken, BrokerSession
+from minikafka.broker.raft.link import ControllerUnavailable
+from minikafka.protocol.control import (
+    Heartbeat,
+    HeartbeatAnswer,
+    Refused,
+    RegisterBroker,
+    Registered,
+)
 from minikafka.protocol.errors import ErrorCode
 
+from ...sim.loop import run_simulated
 from ...support.waiting import DEADLINE_S, until
 from ..controller.members import VOTERS, Cluster, Member
 
@@ -236,3 +245,40 @@ async def test_the_wait_for_an_id_in_use_begins_again_with_each_controller():
     config = replace(CONFIG, broker_session_timeout_ms=20)
     session = BrokerSession(controller, config, RegisterBroker(2, "i", "h", 1, "", 0, True))
     assert await session._register() == 7
+
+
+@pytest.mark.parametrize("failure", [None, Refused(ErrorCode.NOT_CONTROLLER.name, "replaced")])
+def test_a_heartbeat_that_renews_no_lease_is_repeated_soon(failure):
+    """A new controller may wait only a second, which is shorter than the usual interval."""
+    renewal = HeartbeatAnswer(False, False)
+    answers, sent_s = [renewal, failure, renewal, renewal], []
+
+    async def register(request, timeout_ms):
+        return Registered(7)
+
+    async def send_request(request, timeout_ms):
+        sent_s.append(asyncio.get_running_loop().time())
+        if (answer := answers.pop(0)) is None:
+            raise ControllerUnavailable("cut off")
+        return answer
+
+    async def test():
+        controller = SimpleNamespace(
+            epoch=1,
+            committed_offset=8,
+            lacks_space=False,
+            image=SimpleNamespace(
+                brokers={2: SimpleNamespace(epoch=7, state=BrokerState.UNFENCED)}
+            ),
+            request_decision=register,
+            send_request=send_request,
+        )
+        config = replace(CONFIG, broker_heartbeat_interval_ms=2000)
+        session = BrokerSession(controller, config, RegisterBroker(2, "i", "h", 1, "", 0, True))
+        await session.register()
+        await asyncio.sleep(5)
+        await session.stop()
+
+    run_simulated(test())
+    pauses_s = [later - earlier for earlier, later in pairwise(sent_s)]
+    assert pauses_s == pytest.approx([2, RETRY_S, 2], abs=0.01)

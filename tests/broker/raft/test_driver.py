@@ -14,6 +14,7 @@ from minikafka.broker.metadata.image import Image
 from minikafka.broker.metadata.records import ProducerIdsReserved
 from minikafka.broker.raft import metadata_log
 from minikafka.broker.raft.link import ControllerUnavailable
+from minikafka.broker.raft.messages import EpochAndOffset, Request, SendRequest, VoteRequest
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.broker.raft.quorum_state import QUORUM_MANIFEST, QUORUM_STATE
 from minikafka.broker.raft.raft import Raft
@@ -393,3 +394,39 @@ async def test_the_leader_reports_the_progress_of_every_node(tmp_path: Path) -> 
         assert quorum.high_watermark == end_offset
         assert sorted(leader.controller.voters) == list(quorum.voters) == [1, 2, 3]
         assert follower.controller.quorum.progress() == []
+
+
+@pytest.mark.parametrize("is_outdated", [False, True])
+async def test_the_latest_waiting_request_is_sent_unless_its_epoch_is_over(
+    tmp_path: Path, is_outdated: bool
+) -> None:
+    sent: list[Request] = []
+    gate = asyncio.Event()
+
+    async def send_to_node(node_id: int, request: Request, on_progress: object) -> None:
+        if node_id == 9:  # The state machine itself sends nothing there.
+            sent.append(request)
+            await gate.wait()
+
+    async with cluster(tmp_path) as nodes:
+        leader, followers = await nodes.leader(), await others(nodes)
+        await nodes.settle()
+        for node in followers:
+            await node.kill()
+        quorum, end = leader.controller.quorum, EpochAndOffset(0, 0)
+        quorum._send_to_node = send_to_node
+        first, replaced, latest = (
+            VoteRequest(quorum.epoch, quorum.me, EpochAndOffset(1, offset), is_pre_vote=True)
+            for offset in range(3)
+        )
+        quorum._send(SendRequest(-1, 9, first))
+        await until(lambda: sent)
+        quorum._send(SendRequest(-2, 9, replaced))
+        quorum._send(SendRequest(-3, 9, latest))
+        if is_outdated:
+            voter = followers[0].controller.quorum.me
+            await quorum.handle_request(VoteRequest(first.epoch + 1, voter, end, is_pre_vote=False))
+            assert quorum.epoch > latest.epoch
+        gate.set()
+        await quorum._sent[9, VoteRequest]
+        assert sent == ([first] if is_outdated else [first, latest])

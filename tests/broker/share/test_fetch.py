@@ -8,6 +8,7 @@ import pytest
 from minikafka import Acl
 from minikafka.broker.log.scan import Gaps
 from minikafka.broker.share import request as share_request
+from minikafka.broker.share.fetch import OVERTIME_MS
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.window import ShareCounters
 from minikafka.protocol.api.delete_records import (
@@ -277,6 +278,32 @@ async def test_acknowledgements_are_confirmed_by_one_shared_write(queue, tmp_pat
     async with serving(as_after_kill(tmp_path / "node"), clock=SetClock()) as restarted:
         a = await Queue(restarted, queue.topic_id).member("a")
         assert await a.take() == [(3, 3, 1)]
+
+
+@pytest.mark.parametrize("was_slow", [False, True])
+def test_a_fetch_waits_longer_if_the_last_write_of_one_partition_was_slow(tmp_path, was_slow):
+    async def test(loop):
+        async with serving(tmp_path, clock=SetClock(), **FEW) as served:
+            queue = await Queue.create(served, partitions=2)
+            await queue.produce(2)
+            a, b = await queue.member("a"), await queue.member("b")
+            assert await a.take(**ONE) == [(0, 0, 1)]
+            await queue.stored()
+            writes, share = HeldWrites(queue), queue.shares.find(queue.key)
+            a.client.send(a.ack_request((0, 0, ACCEPT)))
+            await until(lambda: writes.count)
+            loop.advance(0.6 * OVERTIME_MS / 1000 * was_slow)
+            writes.resume.set()
+            assert await a.acknowledged() is NONE
+            writes.resume.clear()
+            b.client.send(b.fetch_request())
+            await until(lambda: share.waiting)
+            loop.advance(OVERTIME_MS / 1000 + 0.1)
+            await served.call(DeleteTopicsRequest(topics=[]))  # The timers that are due have run.
+            writes.resume.set()
+            assert acquired(await b.fetched()) == [(1, 1, 1)] * was_slow
+
+    run_stepped(test)
 
 
 async def test_a_write_with_an_unknown_result_confirms_nothing(queue, monkeypatch):
