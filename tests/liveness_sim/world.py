@@ -95,6 +95,8 @@ class LivenessWorld(NetworkWorld):
         for failure in plan.failures:
             await self._fail_and_return(failure)
         self._speed_up()
+        # The flushes of one callback all take the time that applied when it ran.
+        await self._poll(lambda: not any(each.process.is_blocked for each in self.machines))
         await self._attempt("start", self._repair, healing_s)
         async with asyncio.timeout(HEALING_S):
             self.violations += await self._clients.lost_or_doubled()

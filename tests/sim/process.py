@@ -47,6 +47,11 @@ class Process:
     def __repr__(self) -> str:
         return self.name
 
+    @property
+    def is_blocked(self) -> bool:
+        """Whether a call of `block` still lasts."""
+        return self._blocking_calls > 0
+
     def create_task(self, coroutine: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         """Run a coroutine as part of the process."""
         return self._loop.create_task(coroutine, context=self.context)
