@@ -27,7 +27,7 @@ from ..client.work.handler import (
     current_attempt,
     decision_of,
 )
-from ..client.work.lifespan_state import WATCH
+from ..client.work.lifespan_state import WATCH, attach_state
 from ..client.work.real_time import monotonic_s
 from ..client.work.service import default_client_id
 from ..client.work.stacks import Latest
@@ -35,7 +35,7 @@ from ..tasks.blocked_loop import runs_alone
 from ..tasks.calling import UnknownTask, call_task
 from ..tasks.cluster import Overrides
 from ..tasks.formats import instructions
-from ..tasks.formats.attempts import unknown_count_of
+from ..tasks.formats.attempts import unknown_count_of, was_postponed
 from ..tasks.hooks import hook_arguments
 from ..tasks.job import Job
 from ..tasks.kit_brokers import are_kit_brokers
@@ -57,6 +57,8 @@ Status = base.TaskResultStatus
 
 _UNKNOWN_COUNT: Final = ContextVar("unknown_count", default=0)
 """How often the running job has not fitted the task of a worker before."""
+_WAS_POSTPONED: Final = ContextVar("was_postponed", default=False)
+"""Whether the running job was postponed after an earlier call in this attempt."""
 
 
 class DjangoQueue(Queue):
@@ -138,6 +140,7 @@ class DjangoQueue(Queue):
     def handle(self, record: ConsumerRecord) -> object:
         """Run the job in a record: the handler of this queue's workers."""
         _UNKNOWN_COUNT.set(unknown_count_of(record))  # Each call of a handler has its own context.
+        _WAS_POSTPONED.set(was_postponed(record, current_attempt()))
         return super().handle(record)
 
     async def ahandle(self, record: ConsumerRecord) -> object:
@@ -180,8 +183,7 @@ class DjangoQueue(Queue):
             if is_unfinished(value):
                 value = _finish_async(value, self.limits_of(job.task).timeout_s)
         except BaseException as error:
-            watch = WATCH.get()
-            outcome = error if watch is None else watch.state.outcome_of(error, began_s)
+            outcome = _outcome_of(error, began_s)
             is_final = self._is_final(outcome, job)
             with reporting_failure(is_final=is_final):
                 if not is_final and isinstance(decision_of(outcome), Retry | Pause | Postpone):
@@ -229,6 +231,16 @@ def _finish_async(result: object, timeout_s: float | None) -> object:
         # The parent keeps the time. A cancellation here would unwind the stack that it asks for.
         Latest.coroutine, timeout_s = result, None
     return async_to_sync(finish)(result, timeout_s)
+
+
+def _outcome_of(error: BaseException, began_s: float) -> BaseException:
+    """Return the error by which the worker will decide what follows a failed call."""
+    if (watch := WATCH.get()) is None:
+        return error
+    # The lifespan may end while the signal is sent. The worker must not excuse the failure then,
+    # because Django would report the end of the job twice.
+    state = watch.state
+    return state.outcome_of(attach_state(error, state), began_s, is_repeat=_WAS_POSTPONED.get())
 
 
 def _task_error(error: BaseException) -> "base.TaskError":

@@ -18,6 +18,13 @@ class JobRecord(ShareRecord):
         copy.__dict__ = {**getattr(record, "__dict__", {}), "job": job}
         return copy
 
+    @classmethod
+    def with_headers(cls, record: ConsumerRecord, headers: list[tuple[str, bytes | None]]) -> Self:
+        """Return a copy of `record` with other headers."""
+        copy = cls._make(record._replace(headers=tuple(headers)))
+        copy.__dict__ = {**getattr(record, "__dict__", {})}
+        return copy
+
     def __getstate__(self) -> dict[str, object]:
         """Pickle the record without its job: parsing it again is faster than unpickling it."""
         return {**self.__dict__, "job": None}

@@ -28,6 +28,7 @@ class Work:
         "admitted_s",
         "began_s",
         "failures",
+        "has_stopped_worker",
         "is_overdue",
         "is_running",
         "job_id",
@@ -55,6 +56,8 @@ class Work:
         """Whether it was taken, and is neither done nor backing off."""
         self.is_overdue = False
         """Whether a warning about the duration of this attempt was logged."""
+        self.has_stopped_worker = False
+        """Whether the handler has raised KeyboardInterrupt."""
         self.result: object = None
         """What the handler has returned."""
         self.timeout_s: float | None = None

@@ -3,19 +3,22 @@
 A lifespan is the context manager for the resources of tasks. It can end too early, for example if
 a task in its TaskGroup fails. `tasks/lifespan.py` then enters it again, and reports each change:
 
-    lifespan ──> LifespanWatch ──> dispatcher                       with tasks or threads
-    lifespan ──> LifespanWatch ──> child_monitor ──> dispatcher     with processes
+    lifespan ──> LifespanWatch ──> tasks/worker/lifespan_guard      with tasks or threads
+    lifespan ──> LifespanWatch ──> child_monitor ──> the same       with processes
 """
 
 import math
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
 from .handler import CannotStartHandler, Postpone, Retry, decision_of
 
 FIRST_WAIT_S: Final = 0.5
 MAX_WAIT_S: Final = 15.0
+_STATE: Final = "_minikafka_lifespan"
+
+E = TypeVar("E", bound=BaseException)
 
 
 def next_wait_s(last_s: float) -> float:
@@ -43,15 +46,37 @@ class LifespanState(NamedTuple):
     ended_s: float = -math.inf
     """When the lifespan last ended too early."""
 
-    def outcome_of(self, error: BaseException, began_s: float) -> BaseException:
-        """Return LifespanEnded if that may explain the failure of a call, and otherwise `error`."""
-        if self.ended_s < began_s or not may_be_excused(error):
+    def outcome_of(
+        self, error: BaseException, began_s: float, *, is_repeat: bool = False
+    ) -> BaseException:
+        """Return LifespanEnded if that may explain the failure of a call, and otherwise `error`.
+
+        `is_repeat` says that the job was already postponed in this attempt, for whatever reason.
+        """
+        # The job itself may be what ends the lifespan. If each of its calls were excused, it would
+        # never become a dead letter, and would keep interrupting the other jobs.
+        if is_repeat or self.ended_s < began_s or not may_be_excused(error):
             return error
         decision = decision_of(error)
         delay_s = decision.after_s if isinstance(decision, Retry) else None
         ended = LifespanEnded("it ended while the job ran", after_s=delay_s or FIRST_WAIT_S)
         ended.__cause__ = error
         return ended
+
+
+def attach_state(error: E, state: LifespanState) -> E:
+    """Store in a job's error the state by which the worker has to judge it; return the error.
+
+    By default, the worker uses the present state in its own process. But a child has its own
+    lifespan, and a signal of Django has already announced whether the job will run again.
+    """
+    vars(error)[_STATE] = state  # A frozen dataclass would refuse an assignment.
+    return error
+
+
+def take_state(error: BaseException) -> LifespanState | None:
+    """Remove and return the state that `attach_state` has stored in an error, if any."""
+    return vars(error).pop(_STATE, None)
 
 
 class LifespanWatch:

@@ -105,7 +105,9 @@ def _has_children(worker: Worker) -> bool:
 
 def _liveness(workers: Mapping[str, Worker]) -> Response:
     for group, worker in workers.items():
-        for state in worker._dispatcher.lifespans():  # pyright: ignore[reportPrivateUsage]
+        if not isinstance(worker, QueueWorker):
+            continue
+        for state in worker._policy.lifespan.states():  # pyright: ignore[reportPrivateUsage]
             if state.problem and monotonic_s() - state.failing_since_s >= MAX_FAILING_S:
                 text = f"{group}: {state.problem}\n"
                 return Response(HTTPStatus.SERVICE_UNAVAILABLE, [text.encode(errors="replace")])

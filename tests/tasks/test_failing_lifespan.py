@@ -9,7 +9,7 @@ from minikafka import Processes, Tasks, Threads
 from minikafka.client.work import lifespan_state
 from minikafka.client.work.handler import Pause, Reject, Retry
 from minikafka.client.work.lifespan_state import WATCH, LifespanEnded, LifespanState, LifespanWatch
-from minikafka.tasks import Queue, QueueWorker, current_attempt, current_job, lifespan
+from minikafka.tasks import Queue, QueueWorker, current_attempt, lifespan
 from minikafka.tasks.lifespan import in_lifespan
 from minikafka.tasks.service import metrics
 from minikafka.tests.tasks.database_app import replaced, rest
@@ -85,23 +85,53 @@ async def test_all_queues_of_a_lifespan_wait_for_it(fragile, name, queues, monke
     assert (calls, fragile.entry_count) == ([(True, 1)] * 2, 2)
 
 
-@pytest.mark.parametrize("concurrency", [Tasks(1), Threads(1)], ids=str)
-async def test_a_job_that_ends_the_lifespan_repeats_until_it_is_cancelled(
-    fragile, name, queues, concurrency
+@pytest.mark.parametrize("is_stored", [True, False], ids=["stored", "in memory"])
+@pytest.mark.parametrize(
+    ("concurrency", "share"), [(Tasks(1), True), (Threads(1), False)], ids=["tasks", "threads"]
+)
+async def test_a_job_that_ends_the_lifespan_is_excused_once_in_each_attempt(
+    fragile, name, queues, shared_broker, concurrency, share, is_stored
 ):
-    queue, attempts = Queue(name, partitions=1, lifespan=fragile, max_attempts=1), []
+    queue, attempts = Queue(name, partitions=1, share=share, lifespan=fragile), []
 
-    @queue.task
+    @queue.task(max_attempts=2, retry_backoff_s=0.01)
     async def log_in():
         attempts.append(current_attempt())
-        if len(attempts) == 2:
-            await queue.acancel(current_job().id)
+        if len(attempts) == 4:
+            faults.close()  # The dead letter needs its topic.
         await fragile.start_failing_task()
 
     await log_in.aenqueue()
     async with asyncio.timeout(DEADLINE_S), QueueWorker(queue, concurrency=concurrency) as worker:
-        await worker.run(until=lambda counts: counts.cancelled or counts.failed)
-    assert (attempts[:2], worker.statistics.cancelled) == ([1, 1], 1)
+        with contextlib.ExitStack() as faults:
+            if not is_stored:
+                refusal = shared_broker.faults.error("CreateTopics", "TOPIC_AUTHORIZATION_FAILED")
+                faults.enter_context(refusal)
+            await worker.run(until=lambda counts: counts.failed or len(attempts) > 4)
+    assert attempts == [1, 1, 2, 2]
+    assert (worker.statistics.side_failures == 0) == is_stored
+
+
+async def test_a_job_beside_one_that_ends_the_lifespan_finishes(fragile, name, queues):
+    queue, attempts = Queue(name, partitions=1, lifespan=fragile, retry_backoff_s=0.01), []
+
+    @queue.task(max_attempts=1)
+    async def bad():
+        await until(lambda: attempts)
+        await fragile.start_failing_task()
+
+    @queue.task(max_attempts=2)
+    async def innocent():
+        attempts.append(current_attempt())
+        entry_count = fragile.entry_count
+        await until(lambda: worker.statistics.failed or fragile.entry_count > entry_count)
+        if fragile.entry_count > entry_count:
+            raise ConnectionError("the connection is closed")
+
+    await queue.aenqueue_many([bad.job(), innocent.job()])
+    async with asyncio.timeout(DEADLINE_S), QueueWorker(queue) as worker:
+        await worker.run(until=lambda counts: counts.done + counts.failed == 2)
+    assert (worker.statistics.done, attempts[:2]) == (1, [1, 1])
 
 
 async def test_a_worker_pauses_only_if_no_child_has_its_lifespan(name, queues, monkeypatch):
@@ -110,7 +140,7 @@ async def test_a_worker_pauses_only_if_no_child_has_its_lifespan(name, queues, m
     queue.task(health_of)
     async with QueueWorker(queue) as worker:
         for other, is_paused in (closed, True), (LifespanState(), False):
-            monkeypatch.setattr(worker._dispatcher, "lifespans", [closed, other].copy)
+            monkeypatch.setattr(worker._policy.lifespan, "states", [closed, other].copy)
             worker._dispatcher.check(now_s=0)
             assert ("lifespan" in worker.pause_causes) == is_paused
 
@@ -165,6 +195,7 @@ def test_only_failures_that_the_lifespan_may_explain_are_excused():
         assert state.outcome_of(error, began_s=6) is error
     for error in Reject(), Pause(), KeyboardInterrupt():
         assert state.outcome_of(error, began_s=4) is error
+    assert state.outcome_of(error := OSError(), began_s=4, is_repeat=True) is error
     assert state.outcome_of(Retry(30), began_s=4).after_s == 30
 
 

@@ -1,6 +1,7 @@
 """Jobs on their way through a real broker, with both kinds of group."""
 
 import asyncio
+import contextlib
 import os
 import platform
 import threading
@@ -24,11 +25,12 @@ from minikafka.client.share import acquired
 from minikafka.client.work.dispatcher import TRIES_OF_A_DEPLOYMENT
 from minikafka.client.work.shares import backlog
 from minikafka.sync import AdminClient, DeadLetterTopic
-from minikafka.tasks import Queue, QueueWorker, Reject, Retry, current_attempt, current_job
+from minikafka.tasks import Job, Queue, QueueWorker, Reject, Retry, current_attempt, current_job
+from minikafka.tasks.worker import tries
 from minikafka.testing import Broker, Queues
 
 from ...support.queues import configs
-from ...support.waiting import until
+from ...support.waiting import DEADLINE_S, until
 
 
 def test_jobs_run_and_are_deleted(any_queue: Queue, queues: Queues, shared_broker: Broker):
@@ -158,6 +160,38 @@ async def test_a_retry_that_cannot_be_written_waits_in_memory(queue: Queue, shar
             )
     assert worker.statistics.done == 1
     assert (worker.statistics.retried, worker.statistics.side_failures) == (1, 1)
+
+
+async def test_the_tries_of_an_unknown_task_also_count_in_memory(
+    queue: Queue, shared_broker: Broker, monkeypatch: pytest.MonkeyPatch
+):
+    monkeypatch.setattr(tries, "UNKNOWN", tries.Limits(30, 0.001, 0.001))
+    shared_broker.create_topic(queue.names.dead_letter_topic)
+    await queue.aenqueue_many([Job.create("missing", [])])
+    async with asyncio.timeout(DEADLINE_S), QueueWorker(queue) as worker:
+        with shared_broker.faults.error("CreateTopics", "TOPIC_AUTHORIZATION_FAILED"):
+            await worker.run(until=lambda counts: counts.failed or counts.retried > 30)
+    assert (worker.statistics.retried, worker.statistics.failed) == (29, 1)
+    assert worker.statistics.side_failures >= 29
+
+
+@pytest.mark.slow
+async def test_a_job_that_stops_each_worker_becomes_a_dead_letter(queue: Queue, queues: Queues):
+    @queue.task
+    async def interrupt() -> None:
+        raise KeyboardInterrupt
+
+    await interrupt.aenqueue()
+    for _ in range(9):
+        async with QueueWorker(queue) as worker:
+            with pytest.raises(KeyboardInterrupt):
+                await worker.run()
+    async with QueueWorker(queue) as worker:
+        with contextlib.suppress(KeyboardInterrupt):
+            await worker.run(until=lambda counts: counts.failed)
+    assert [each.error.partition(":")[0] for each in queues.dead_letters(queue)] == [
+        "TooManyDeliveries"
+    ]
 
 
 async def test_a_job_stays_until_its_dead_letter_fits(

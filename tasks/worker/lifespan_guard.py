@@ -1,0 +1,45 @@
+"""What a worker does when the lifespan of its queue, which has the tasks' resources, ends early.
+
+It starts no job until the lifespan is open again. A running job that fails may only have lacked its
+resources, so it runs again without using an attempt; `LifespanState.outcome_of` has that rule.
+"""
+
+from typing import Any
+
+from ...client.work.dispatcher import Dispatcher, log
+from ...client.work.failure_report import describe
+from ...client.work.in_flight import Work
+from ...client.work.lifespan_state import LifespanEnded, LifespanState, LifespanWatch, take_state
+from ..formats.attempts import was_postponed
+
+
+class LifespanGuard:
+    """Protects the jobs of one worker from the failures of its lifespan."""
+
+    def __init__(self, dispatcher: Dispatcher[Any]) -> None:
+        """The lifespan counts as open until it reports something else to `watch`."""
+        self.watch = LifespanWatch()
+        self._dispatcher = dispatcher
+
+    def states(self) -> list[LifespanState]:
+        """Return the state of the lifespan in each process that runs the worker's jobs."""
+        runner = self._dispatcher.runner
+        return [] if runner is None else runner.lifespans() or [self.watch.state]
+
+    def check(self) -> None:
+        """Pause while no process can run a job, so that a share group gives them to others."""
+        dispatcher, states = self._dispatcher, self.states()
+        is_closed = bool(states) and all(each.problem for each in states)
+        if is_closed != dispatcher.pauses.lacks_lifespan:
+            dispatcher.pauses.note_lifespan(is_closed=is_closed)
+            dispatcher.empty_runner()
+            dispatcher.dispatch()
+
+    def outcome_of(self, work: Work, error: BaseException) -> BaseException:
+        """Return LifespanEnded if a job's failure uses no attempt, and otherwise `error`."""
+        state = take_state(error) or self.watch.state
+        is_repeat = was_postponed(work.record, work.failures + 1)
+        outcome = state.outcome_of(error, work.began_s, is_repeat=is_repeat)
+        if isinstance(outcome, LifespanEnded):
+            log.warning("%s: will run again, and has used no attempt: %s", work, describe(outcome))
+        return outcome
