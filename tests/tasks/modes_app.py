@@ -5,9 +5,12 @@ Its jobs name an action below. They report in lines of the log, and wait for fil
 
 import asyncio
 import contextlib
+import faulthandler
 import inspect
 import logging
 import os
+import re
+import signal
 import threading
 from contextvars import ContextVar
 from pathlib import Path
@@ -16,6 +19,7 @@ from prometheus_client import Counter, Gauge
 
 from minikafka import Producer
 from minikafka.tasks import Queue, current_attempt, current_job
+from minikafka.tasks import lifespan as lifespans
 from minikafka.tasks.service import metrics
 
 MODE = os.environ["MODE"]
@@ -24,7 +28,12 @@ POOLS = Gauge("app_pools", "Open lifespans.", multiprocess_mode="livesum")
 USER = ContextVar("user")
 USER.set("import")
 metrics.MAX_FAILING_S = 0.2
+lifespans.STABLE_S = 0  # Each test starts with the shortest backoff.
 log = logging.getLogger("app")
+if hasattr(signal, "SIGUSR2"):
+    faulthandler.register(
+        signal.SIGUSR2, os.open("stacks.txt", os.O_CREAT | os.O_WRONLY | os.O_APPEND)
+    )
 
 
 def note(*words):
@@ -89,7 +98,22 @@ async def outlive_lifespan():
     return await producer.send("closed", b"")
 
 
+async def end_lifespan():
+    async def write():
+        raise ValueError("this message crashes the writer")
+
+    note("called in attempt", current_attempt())
+    await group.create_task(write())
+
+
+def dump_stacks():
+    signal.raise_signal(signal.SIGUSR2)
+    note("continues")
+
+
 def block(secret):
+    if secret == "regex":
+        re.match("(a+)+$", "a" * 60 + "b")
     while not Path("unblock").exists():
         threading.Event().wait(0.02)
     note("finished")

@@ -136,6 +136,25 @@ def test_jobs_wait_for_a_failed_lifespan_and_use_no_attempt(worker):
     assert f"{running} is FAILED" not in worker.log  # Django would mail that to the ADMINS.
 
 
+def test_a_job_that_always_ends_the_lifespan_is_reported_dead_once(worker):
+    job = worker.enqueue("run_async", "end_lifespan")
+    worker.wait_for(f"{job} is dead, closed=False: .*crashes the writer")
+    assert worker.run("async", "look") == "open 1"
+    assert re.findall(f"{job} says (.*)", worker.log) == ["called in attempt 1"] * 2
+    signals = ["READY", "FAILED"] if worker.mode.startswith("django") else []
+    assert re.findall(rf"{job} is (\w+)", worker.log) == [*signals, "dead"]
+
+
+@pytest.mark.posix
+def test_sigusr2_belongs_to_the_application(worker):
+    stacks = worker.folder / "stacks.txt"
+    assert worker.run("async", "dump_stacks") == "continues"
+    assert "in dump_stacks" in (dumped := stacks.read_text())
+    if worker.has_child:  # Without a child, nothing can end a call that holds the GIL.
+        worker.wait_for(f"{worker.enqueue('limited_sync', 'regex')} is dead.*timed out")
+        assert stacks.read_text() == dumped
+
+
 def test_a_time_limit_shows_where_the_job_hangs(worker):
     for kind in worker.kinds:
         job = worker.enqueue(f"limited_{kind}", "a password")
