@@ -9,9 +9,9 @@ stage         the brokers, and the record of jobs and violations
 programs      the processes of senders and workers, and the task that they run
 world         runs a story with these, and checks the promises at its end
 waits         checks that no due job waits beside an idle worker
-calls         checks that a job pays only for its own calls
+calls         checks that a job pays only for its own calls, and that these come to an end
 children      stands in for the child processes of a worker
-episodes      deployments, failing starts, rolling restarts, and jobs that wait for a lock
+episodes      deployments, failing starts, rolling restarts, bad jobs, and jobs that wait for a lock
 endings       checks hooks and receipts
 ticks         decides which ticks of a schedule must become jobs
 operators     pauses the queue and cancels jobs, and checks that workers obey

@@ -7,6 +7,7 @@ from functools import partial
 from unittest.mock import patch
 
 from minikafka.client.work import dispatcher, handler_process
+from minikafka.client.work.calls import finish
 from minikafka.client.work.handler import CannotStartHandler, HandlerDied
 from minikafka.client.work.runners import Processes, TaskRunner, make_runner
 
@@ -20,7 +21,7 @@ class Children(TaskRunner):
     """They need time to start, and then enter the lifespan; a job waits for that.
 
     After a child has died, the next job waits for a new one, and only then asks whether it may
-    start, as in `HandlerProcess`.
+    start, as in `HandlerProcess`. Its time limit does not count these waits.
     """
 
     def __init__(self, stage: Stage, concurrency, handler, timeout_s, finished, starts) -> None:
@@ -28,9 +29,9 @@ class Children(TaskRunner):
             await self.wait_until_ready()
             if self._dead_count:
                 await self._replace_child()
-            await starts.wait_in_task(self._tasks[asyncio.current_task()])
+            await starts.wait_in_task(work := self._tasks[asyncio.current_task()])
             try:
-                return await handler(record)
+                return await finish(handler(record), self._limits_s[work])
             except HandlerDied:
                 self._dead_count += 1
                 raise
@@ -39,7 +40,12 @@ class Children(TaskRunner):
         self._restart_s = stage.setup.child_restart_s
         self._program = stage.programs[PROCESS.get().host]
         self._dead_count = 0
+        self._limits_s = {}
         self._has_started = asyncio.create_task(self._start(handler))
+
+    def run(self, work) -> None:
+        self._limits_s[work], work.timeout_s = work.timeout_s, None
+        super().run(work)
 
     async def _replace_child(self) -> None:
         self._dead_count -= 1

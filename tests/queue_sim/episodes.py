@@ -6,7 +6,7 @@ from minikafka.client.admin import ConfigResource
 from minikafka.client.work.shares.group import WINDOW
 from minikafka.protocol.api.elect_leaders import ElectionType
 
-from .history import Kind
+from .history import ALWAYS_FAILING, Kind
 from .programs import SenderProgram, WorkerProgram
 from .world import QueueWorld
 
@@ -52,6 +52,12 @@ async def restart_brokers(world: QueueWorld) -> None:
             await healing
         async with world.admin() as admin:
             await admin.elect_leaders(ElectionType.PREFERRED)
+
+
+async def send_bad_jobs(world: QueueWorld) -> None:
+    """Send a job for each way of failing in all attempts, beside good jobs that take longer."""
+    bad = [world.job(kind, duration_s=0.1) for kind in ALWAYS_FAILING]
+    await SenderProgram(world).send(*(world.job(duration_s=each) for each in (0, 0.4, 1)), *bad)
 
 
 async def narrow_window(world: QueueWorld, size: int) -> None:

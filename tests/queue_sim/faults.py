@@ -13,7 +13,7 @@ from random import Random
 from minikafka.protocol.api import ApiKey
 
 from ..sim.process import NETWORK_CONTEXT
-from .history import GUILTY, JobHistory
+from .history import JobHistory
 from .programs import Program, SenderProgram, WorkerProgram
 from .stage import LOCK_S, log
 from .world import QueueWorld
@@ -182,7 +182,7 @@ def _contents(world: QueueWorld) -> dict[str, Callable[[JobHistory], bool]]:
     return {
         world.names.topic: lambda job: job.planned_s <= world.loop.now_s,
         world.names.delay_topic: lambda job: job.uses_delay_topic,
-        world.names.dead_letter_topic: lambda job: job.kind in GUILTY and bool(job.starts_s),
+        world.names.dead_letter_topic: lambda job: job.may_be_dead_letter and bool(job.starts_s),
     }
 
 

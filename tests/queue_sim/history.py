@@ -2,7 +2,7 @@
 
 1. A job that the cluster has acknowledged is done or a dead letter, unless its topic was deleted.
    If it is due only after the run, it is still stored.
-2. Only a job that cannot succeed becomes a dead letter.
+2. Only a job that cannot succeed becomes a dead letter, or one whose lifespan kept ending.
 3. No job starts before its time.
 4. Without a fault, no job succeeds twice.
 5. No tick of a schedule is sent twice.
@@ -10,12 +10,15 @@
 A cancelled job need not end; `operators` has the promises about it.
 """
 
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import Enum
 
 MAX_ATTEMPTS = 3
 BACKOFF_S = 1.0
+TIMEOUT_S = 0.7
+"""The time limit of the jobs that hang."""
 AFTER_THE_RUN_S = 3600
 """A delay that no run outlasts."""
 FIRST_SUSPECT_DELIVERY = 6
@@ -35,9 +38,12 @@ class Kind(Enum):
     HOPELESS = "fails in all attempts"
     REJECTED = "raises Reject"
     KILLER = "kills its worker"
+    HANGING = "hangs until its time limit"
+    DISRUPTIVE = "ends its lifespan, and fails"
 
 
-GUILTY = (Kind.HOPELESS, Kind.REJECTED, Kind.KILLER)
+ALWAYS_FAILING = (Kind.HOPELESS, Kind.HANGING, Kind.DISRUPTIVE)
+GUILTY = (*ALWAYS_FAILING, Kind.REJECTED, Kind.KILLER)
 RETRIED = (Kind.FLAKY, Kind.BROKEN, Kind.HOPELESS)
 
 
@@ -63,6 +69,10 @@ class JobHistory:
     responsive_starts_s: list[float] = field(default_factory=list)
     """The starts on workers that have to obey an instruction in time."""
     successes: int = 0
+    failures: Counter[int] = field(default_factory=Counter)
+    """For each attempt, the calls that have failed; Postpone is not a failure."""
+    interruptions: int = 0
+    """The calls during which its lifespan has ended."""
     is_dead_letter: bool = False
     hook_calls: int = 0
     hook_successes: int = 0
@@ -107,8 +117,9 @@ class JobHistory:
     @property
     def uses_delay_topic(self) -> bool:
         """Whether the job is delayed, or may have been retried or given back with a delay."""
+        repeated = (*RETRIED, *ALWAYS_FAILING, Kind.POSTPONED, Kind.KILLER)
         is_retried = self.is_new_task or (
-            self.kind in (*RETRIED, Kind.POSTPONED, Kind.KILLER) and bool(self.starts_s)
+            (self.kind in repeated or self.interruptions > 0) and bool(self.starts_s)
         )
         return self.delay_s > 0 or is_retried or self.is_suspect or self.hook_calls > 0
 
@@ -117,11 +128,19 @@ class JobHistory:
         """Whether the job has been delivered so often that it has to run alone."""
         return self.delivery_count >= FIRST_SUSPECT_DELIVERY
 
+    @property
+    def may_be_dead_letter(self) -> bool:
+        """Whether the job cannot succeed, or the end of its lifespan has used up its attempts."""
+        if self.kind in (Kind.GOOD, Kind.TICK):
+            return self.interruptions >= 2 * MAX_ATTEMPTS
+        excused = 0 if self.kind is Kind.POSTPONED else 1
+        return self.kind in GUILTY or self.interruptions > excused
+
     def violations(self, may_repeat: bool, is_stored: bool) -> Iterator[str]:
         """Return the promises that are broken at the end of a run."""
         if self.is_owed or (self.is_pending and not is_stored):
             yield f"lost: {self} is neither done nor a dead letter"
-        if self.is_dead_letter and self.kind not in GUILTY:
+        if self.is_dead_letter and not self.may_be_dead_letter:
             yield f"innocent: {self} is a dead letter after {self.delivery_count} deliveries"
         if self.starts_s and self.starts_s[0] < self.planned_s - CLOCK_ERROR_S:
             yield f"early: {self} started {self.planned_s - self.starts_s[0]:.3f} s too soon"

@@ -2,13 +2,14 @@
 
 import asyncio
 import math
-from collections.abc import Callable
-from contextlib import nullcontext
+from collections.abc import AsyncGenerator, Callable
+from contextlib import asynccontextmanager
 from datetime import timedelta
 from functools import partial
 
 from minikafka.client.errors import KafkaError
 from minikafka.client.work.handler import HandlerDied
+from minikafka.client.work.lifespan_state import LifespanState, attach_state
 from minikafka.client.work.runners import Processes, Tasks
 from minikafka.protocol.api import ApiKey
 from minikafka.tasks import (
@@ -30,6 +31,7 @@ from .history import (
     BACKOFF_S,
     MAX_ATTEMPTS,
     TICK_EVERY_S,
+    TIMEOUT_S,
     JobHistory,
     Kind,
 )
@@ -88,6 +90,14 @@ class Program:
         self.stage.loop.kill(self.process, is_power_loss=is_power_loss)
 
 
+def _task_of(job: JobHistory) -> str:
+    return "new" if job.is_new_task else "limited" if job.kind is Kind.HANGING else "work"
+
+
+async def _crash() -> None:
+    raise ConnectionError("a task of the lifespan fails")
+
+
 class SenderProgram(Program):
     """An application that enqueues jobs."""
 
@@ -95,8 +105,8 @@ class SenderProgram(Program):
         super().__init__(stage, "sender")
         if is_neighbour:
             self.queue = self.neighbour
-        self._task = self.queue.task(name="work")(lambda number: None)
-        self._new_task = self.queue.task(name="new")(lambda number: None)
+        for name in "work", "new", "limited":
+            self.queue.task(name=name)(lambda number: None)
         self._sender = Sender(
             self.queue.cluster, self.queue.topic, ENQUEUE_TIMEOUT_S, is_share=self.queue.share
         )
@@ -107,7 +117,7 @@ class SenderProgram(Program):
 
     async def _send(self, jobs: tuple[JobHistory, ...]) -> None:
         calls = [
-            (self._new_task if each.is_new_task else self._task)
+            self.queue.tasks[_task_of(each)]
             .using(run_after=timedelta(seconds=each.delay_s) or None)
             .job(each.number)
             for each in jobs
@@ -135,10 +145,13 @@ class WorkerProgram(Program):
     def __init__(self, stage: Stage, *, is_old: bool = False, cannot_start: bool = False) -> None:
         super().__init__(stage, "worker")
         self.can_call, self._cannot_start = False, cannot_start
+        self.lacks_lifespan = False
+        self._lifespan_ends = 0
         self.queue.lifespan = self.neighbour.lifespan = self._lifespan
         self.neighbour.task(name="work")(self._work)
         if not is_old:
             self.queue.task(name="new")(self._work)
+        self.queue.task(name="limited", timeout_s=TIMEOUT_S)(self._work)
         task = self.queue.task(name="work")(self._work)
         if stage.setup.has_hook:
             for each in self.queue.tasks.values():
@@ -156,7 +169,7 @@ class WorkerProgram(Program):
         self.thawed_s = -math.inf
         slots = (Processes if stage.setup.has_children else Tasks)(stage.setup.slots)
         self._worker = QueueWorker(self.queue, concurrency=slots)
-        self._workers = [self._worker]
+        self._workers, self.statistics = [self._worker], self._worker.statistics
         if stage.setup.has_neighbour:
             self._workers.append(QueueWorker(self.neighbour, concurrency=slots))
         self.life = self.process.create_task(self._live())
@@ -189,11 +202,27 @@ class WorkerProgram(Program):
             job.due_s = self.killed_s
         self.running = []
 
-    def _lifespan(self) -> nullcontext[None]:
+    @asynccontextmanager
+    async def _lifespan(self) -> AsyncGenerator[None]:
         if self._cannot_start:
             raise ConnectionError("the database is down")
-        self.can_call = True
-        return nullcontext()
+        self.can_call, self.lacks_lifespan = True, False
+        async with asyncio.TaskGroup() as self._background:
+            yield
+
+    async def _end_lifespan(self, job: JobHistory) -> None:
+        """Fail together with the lifespan; that of a child process has no other job."""
+        if self.stage.setup.has_children:
+            job.interruptions += 1
+            state = LifespanState(ended_s=self.stage.loop.now_s)
+            raise attach_state(ConnectionError("the lifespan of the child ends"), state)
+        if self.lacks_lifespan:
+            await _crash()
+        self.lacks_lifespan = True
+        self._lifespan_ends += 1
+        for each in self.running:
+            each.interruptions += 1
+        await self._background.create_task(_crash())
 
     async def _live(self) -> None:
         stage, began_s = self.stage, self.stage.loop.now_s
@@ -225,14 +254,33 @@ class WorkerProgram(Program):
             job.responsive_starts_s.append(loop.now_s)
         job.due_s = None
         self.running.append(job)
+        job.interruptions += self.lacks_lifespan  # It may not have reported its end yet.
+        try:
+            await self._call(job, attempt)
+        except Postpone:
+            raise
+        except (Exception, asyncio.CancelledError):
+            job.failures[attempt] += not self.process.is_dead
+            raise
+        finally:
+            if not self.process.is_dead:
+                self.running.remove(job)
+                if job.holder == self.host:
+                    job.holder = None
+
+    async def _call(self, job: JobHistory, attempt: int) -> None:
+        loop, lifespan_ends = self.stage.loop, self._lifespan_ends
         if job.duration_s:
             await asyncio.sleep(job.duration_s)
         if job.kind is Kind.KILLER and not self.stage.setup.has_children:
             self.kill()
             await loop.create_future()
-        self.running.remove(job)
-        if job.holder == self.host:
-            job.holder = None
+        if job.kind is Kind.HANGING:
+            await loop.create_future()
+        if job.kind is Kind.DISRUPTIVE:
+            await self._end_lifespan(job)
+        if lifespan_ends != self._lifespan_ends and job.kind is not Kind.REJECTED:
+            raise ConnectionError("the resources of this job were closed")
         if job.kind is Kind.KILLER:
             raise HandlerDied("the handler's process has exited")
         if job.kind is Kind.POSTPONED and loop.now_s < self.stage.lock_until_s:

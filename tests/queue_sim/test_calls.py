@@ -7,7 +7,7 @@ import pytest
 from minikafka.tasks.worker import jobs_in_flight, tries
 
 from . import episodes
-from .history import FIRST_SUSPECT_DELIVERY, Kind
+from .history import ALWAYS_FAILING, FIRST_SUSPECT_DELIVERY, MAX_ATTEMPTS, Kind
 from .programs import SenderProgram, WorkerProgram
 from .stage import Setup
 from .stories import new_holder, warm_worker
@@ -39,6 +39,35 @@ def test_a_task_that_no_worker_knows_ends_as_a_dead_letter(monkeypatch):
         await SenderProgram(world).send(world.job(Kind.HOPELESS, is_new_task=True))
 
     play(story)
+
+
+@pytest.mark.parametrize(
+    "setup",
+    [{}, long({"share": False}), {"has_children": True}],
+    ids=["share", "consumer", "children"],
+)
+def test_every_bad_job_ends(setup):
+    async def story(world: QueueWorld) -> None:
+        await episodes.send_bad_jobs(world)
+        await world.finish_jobs()
+        calls = {job.kind: len(job.starts_s) for job in world.jobs if job.is_dead_letter}
+        assert calls[Kind.DISRUPTIVE] == 2 * MAX_ATTEMPTS
+        assert calls.keys() >= set(ALWAYS_FAILING)
+
+    play(story, has_hook=True, **setup)
+
+
+def test_an_old_worker_does_not_renew_the_excuse_of_a_job():
+    async def story(world: QueueWorld) -> None:
+        worker, job = WorkerProgram(world), world.job(Kind.DISRUPTIVE, is_new_task=True)
+        await SenderProgram(world).send(job)
+        await world.until(lambda: job.failures)
+        worker.stop()
+        old = WorkerProgram(world, is_old=True)
+        await world.until(lambda: old.statistics.retried)
+        old.stop()
+
+    play(story, patience_s=40)
 
 
 def test_a_worker_whose_children_fail_gets_no_job():

@@ -10,6 +10,7 @@ What the other workers do is not an excuse, except for the jobs that they hold:
     is slow, or starts a child          wait until that is over
 
 A job that is close to its limit of deliveries runs alone, so its worker does not count as idle.
+Nor does a worker whose lifespan is closed.
 A job may wait longer after an old worker has had it, and so may a retry for room in a window.
 """
 
@@ -64,7 +65,8 @@ class WaitCheck:
         }
         for worker in world.all_workers:
             has_slot = len(worker.running) < world.setup.slots and worker.host not in with_suspects
-            if worker.is_working and has_slot and not worker.starting_children:
+            is_ready = not (worker.starting_children or worker.lacks_lifespan)
+            if worker.is_working and has_slot and is_ready:
                 self._idle_from_s.setdefault(worker, now_s)
             else:
                 self._idle_from_s.pop(worker, None)
