@@ -53,7 +53,7 @@ from .work.partitions.source import PartitionSource
 from .work.pauses import Backoff
 from .work.real_time import monotonic_s
 from .work.retries import RetriesInMemory
-from .work.runners import Concurrency, Inline, require_fitting, slots_of
+from .work.runners import Concurrency, Inline, require_fitting, require_runnable, slots_of
 from .work.shares.source import ShareSource
 from .work.statistics import WorkStatistics as WorkStatistics
 from .work.supervisor import Supervisor
@@ -210,6 +210,7 @@ class Worker:
         """Start the consumer, and the tasks, threads or processes."""
         if self._closing is not None and not self._closing.done():
             await asyncio.wait([self._closing])
+        require_runnable(self._work_settings.concurrency)  # A lifespan may need a thread too.
         with naming(self._remedy()):
             await self._starting()
         return self

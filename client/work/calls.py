@@ -138,6 +138,7 @@ class ThreadCall:
     """Calls a handler in a thread; if the handler is async, the worker's event loop runs it."""
 
     start_error = None
+    lasting_error = None
     lifespan = None
 
     def __init__(
