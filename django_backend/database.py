@@ -1,8 +1,9 @@
 """Reaches the outbox through Django's connections, for the insert and for the relay."""
 
+import logging
 import re
 from collections.abc import Callable, Mapping
-from functools import partial
+from functools import cache, partial
 from typing import Any, Final, TypeVar
 from weakref import WeakSet
 
@@ -12,6 +13,8 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 
 from ..tasks.outbox.connection_thread import current_connection_thread
 from ..tasks.outbox.database import MYSQL, TABLE, Database, Execute, Result, first_value
+
+log = logging.getLogger("minikafka.tasks")
 
 _PARAMETER: Final = re.compile(r"(?<=[ (]):(\w+)")
 
@@ -48,11 +51,15 @@ class DjangoDatabase(Database):
             with connection.cursor() as cursor, connection.wrap_database_errors:
                 # The driver's cursor keeps this one lookup out of `assertNumQueries`.
                 self.find_schema(partial(_execute, cursor.cursor))
-                return self._insert(cursor, row)
+                key = self._insert(cursor, row)
         except DatabaseError as error:
             if remedy := self.remedy_for(error):
                 raise type(error)(remedy) from error
             raise
+        if not _is_in_transaction(connection):
+            for other in filter(_is_in_transaction, connections.all(initialized_only=True)):
+                _warn_of_other_transaction(other.alias, self._alias)
+        return key
 
     def after_commit(self, function: Callable[[], None]) -> None:
         """Use Django's commit hook; a transaction without `atomic` has none."""
@@ -154,6 +161,23 @@ class DjangoDatabase(Database):
         new = type(usual)({**usual.settings_dict, "OPTIONS": options}, self._alias)
         connections[self._alias] = new
         return new
+
+
+def _is_in_transaction(connection: BaseDatabaseWrapper) -> bool:
+    """Return whether a rollback is possible; unlike `get_autocommit`, this opens no connection."""
+    is_manual = connection.connection is not None and not connection.autocommit
+    return connection.in_atomic_block or is_manual
+
+
+@cache
+def _warn_of_other_transaction(other: str, own: str) -> None:
+    """Log once for each pair of databases."""
+    log.warning(
+        "a job or event was stored during a transaction of the database %r, but its outbox is in "
+        "%r, so a rollback will not remove it: use a backend with the option database=%r, or "
+        "transaction.on_commit(..., using=%r)",
+        *(other, own, other, other),
+    )
 
 
 def _execute(cursor: Any, statement: str, /, **values: object) -> Result:

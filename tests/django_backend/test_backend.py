@@ -24,8 +24,11 @@ from django.utils import timezone
 from django.utils.log import AdminEmailHandler
 
 from minikafka import KafkaTimeout
+from minikafka.client.work.lifespan_state import WATCH, LifespanState
+from minikafka.client.work.real_time import monotonic_s
 from minikafka.django_backend import outbox
 from minikafka.django_backend.backend import TASK_HOOKS, KafkaBackend
+from minikafka.django_backend.database import _warn_of_other_transaction
 from minikafka.django_backend.framework import base, signals, task_backends
 from minikafka.django_backend.hooks import on_dead
 from minikafka.django_backend.models import OutboxJob
@@ -163,6 +166,80 @@ def test_a_run_warns_only_of_jobs_whose_transaction_never_commits(queues, queue,
     with transaction.atomic():
         here(note).enqueue("will commit")
         assert run() == (0, 0)
+
+
+def test_enqueued_warns_only_of_jobs_that_it_omits(queues, queue, here, recwarn):
+    def look(queue):
+        recwarn.clear()
+        return len(queues.enqueued(queue)), [each.category for each in recwarn]
+
+    atomics = TestCase._enter_atomics()
+    try:
+        with TestCase.captureOnCommitCallbacks(execute=True):
+            here(note).enqueue("sent")
+        with transaction.atomic():
+            here(note).enqueue("rolled back")
+            transaction.set_rollback(True)
+        assert look(queue) == (1, [])
+        here(note).enqueue("omitted")
+        assert look(queue) == (1, [TestKitWarning])
+        assert look(task_backends["default"].queue(uuid.uuid4().hex)) == (0, [])
+    finally:
+        TestCase._rollback_atomics(atomics)
+
+
+@pytest.fixture
+def ledger(tmp_path):
+    """A second database, without an outbox."""
+    _warn_of_other_transaction.cache_clear()
+    settings = connections.settings["default"] | {"NAME": tmp_path / "ledger"}
+    with mock.patch.dict(connections.settings, ledger=settings):
+        yield "ledger"
+        connections["ledger"].close()
+        del connections["ledger"]
+
+
+@pytest.mark.parametrize("kind", ["job", "event", "job without atomic"])
+def test_a_transaction_of_another_database_causes_one_warning(
+    queues, queue, here, ledger, caplog, kind
+):
+    def store():
+        return outbox.publish(queue.name, b"") if kind == "event" else here(note).enqueue(1)
+
+    def warnings():
+        return [each.args[:2] for each in caplog.records if each.module == "database"]
+
+    with transaction.atomic(ledger), transaction.atomic():
+        store()
+    with transaction.atomic(ledger):
+        transaction.on_commit(store, ledger)
+    store()
+    assert warnings() == []
+    if kind == "job without atomic":
+        transaction.set_autocommit(False, ledger)
+        store(), store()
+        transaction.rollback(ledger)
+    else:
+        with transaction.atomic(ledger):
+            store(), store()
+            transaction.set_rollback(True, ledger)
+    assert warnings() == [(ledger, "default")]
+    assert len(queues.published(queue.name) if kind == "event" else queues.enqueued(queue)) == 5
+
+
+def test_a_job_that_django_has_reported_as_failed_does_not_run_again(queues, queue, here):
+    statuses = []
+
+    def end_lifespan(task_result, **_):
+        statuses.append(task_result.status)
+        WATCH.get().update(LifespanState(ended_s=monotonic_s()))
+
+    here(project.hang).enqueue()
+    signals.task_finished.connect(end_lifespan)
+    try:
+        assert (queues.run(queue).failed, statuses) == (1, ["FAILED"])
+    finally:
+        signals.task_finished.disconnect(end_lifespan)
 
 
 def in_outage():
