@@ -32,6 +32,7 @@ class Work:
         "is_overdue",
         "is_running",
         "job_id",
+        "must_run_alone",
         "outage",
         "pauses",
         "record",
@@ -58,6 +59,8 @@ class Work:
         """Whether a warning about the duration of this attempt was logged."""
         self.has_stopped_worker = False
         """Whether the handler has raised KeyboardInterrupt."""
+        self.must_run_alone = False
+        """Whether the next call of a postponed job is to run without any other in its process."""
         self.result: object = None
         """What the handler has returned."""
         self.timeout_s: float | None = None

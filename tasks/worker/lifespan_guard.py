@@ -2,6 +2,10 @@
 
 It starts no job until the lifespan is open again. A running job that fails may only have lacked its
 resources, so it runs again without using an attempt; `LifespanState.outcome_of` has that rule.
+
+A job that always ends the lifespan returns together with the jobs that it has interrupted, and
+could use up their attempts along with its own. So in a share group, the last call of such a job
+runs alone, like that of a job that may crash its worker (see quarantine).
 """
 
 from typing import Any
@@ -40,6 +44,16 @@ class LifespanGuard:
         state = take_state(error) or self.watch.state
         is_repeat = was_postponed(work.record, work.failures + 1)
         outcome = state.outcome_of(error, work.began_s, is_repeat=is_repeat)
-        if isinstance(outcome, LifespanEnded):
+        if is_excused := isinstance(outcome, LifespanEnded):
             log.warning("%s: will run again, and has used no attempt: %s", work, describe(outcome))
+        work.must_run_alone = is_excused and self._needs_isolation(work)
         return outcome
+
+    def _needs_isolation(self, work: Work) -> bool:
+        """Return whether another job could make the last call of this one fail."""
+        runner = self._dispatcher.runner
+        if runner is None or runner.lifespans():  # Each child has a lifespan of its own.
+            return False
+        # The first attempt is exempt. With max_attempts=1, any outage would otherwise make all
+        # running jobs wait for each other, however long they take.
+        return work.failures > 0 and self._dispatcher.retries.tries_of(work, None).are_over(None)

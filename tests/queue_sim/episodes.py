@@ -57,7 +57,7 @@ async def restart_brokers(world: QueueWorld) -> None:
 async def send_bad_jobs(world: QueueWorld) -> None:
     """Send a job for each way of failing in all attempts, beside good jobs that take longer."""
     bad = [world.job(kind, duration_s=0.1) for kind in ALWAYS_FAILING]
-    await SenderProgram(world).send(*(world.job(duration_s=each) for each in (0, 0.4, 1)), *bad)
+    await SenderProgram(world).send(*(world.job(duration_s=each) for each in (0, 0.4, 2.5)), *bad)
 
 
 async def narrow_window(world: QueueWorld, size: int) -> None:

@@ -2,7 +2,8 @@
 
 1. A job that the cluster has acknowledged is done or a dead letter, unless its topic was deleted.
    If it is due only after the run, it is still stored.
-2. Only a job that cannot succeed becomes a dead letter, or one whose lifespan kept ending.
+2. Only a job that cannot succeed becomes a dead letter. The exception is a job whose lifespan keeps
+   ending, if it has postponed itself or its last call cannot run alone.
 3. No job starts before its time.
 4. Without a fault, no job succeeds twice.
 5. No tick of a schedule is sent twice.
@@ -136,11 +137,12 @@ class JobHistory:
         excused = 0 if self.kind is Kind.POSTPONED else 1
         return self.kind in GUILTY or self.interruptions > excused
 
-    def violations(self, may_repeat: bool, is_stored: bool) -> Iterator[str]:
+    def violations(self, may_repeat: bool, is_stored: bool, can_isolate: bool) -> Iterator[str]:
         """Return the promises that are broken at the end of a run."""
         if self.is_owed or (self.is_pending and not is_stored):
             yield f"lost: {self} is neither done nor a dead letter"
-        if self.is_dead_letter and not self.may_be_dead_letter:
+        is_protected = can_isolate and self.kind not in (*GUILTY, Kind.POSTPONED)
+        if self.is_dead_letter and (is_protected or not self.may_be_dead_letter):
             yield f"innocent: {self} is a dead letter after {self.delivery_count} deliveries"
         if self.starts_s and self.starts_s[0] < self.planned_s - CLOCK_ERROR_S:
             yield f"early: {self} started {self.planned_s - self.starts_s[0]:.3f} s too soon"

@@ -112,26 +112,35 @@ async def test_a_job_that_ends_the_lifespan_is_excused_once_in_each_attempt(
     assert (worker.statistics.side_failures == 0) == is_stored
 
 
-async def test_a_job_beside_one_that_ends_the_lifespan_finishes(fragile, name, queues):
-    queue, attempts = Queue(name, partitions=1, lifespan=fragile, retry_backoff_s=0.01), []
+@pytest.mark.parametrize("concurrency", [Tasks(2), Threads(2)], ids=str)
+async def test_a_job_finishes_although_another_ends_the_lifespan_in_each_of_its_attempts(
+    fragile, name, queues, concurrency
+):
+    queue = Queue(name, partitions=1, lifespan=fragile, max_attempts=2, retry_backoff_s=0.01)
+    attempts, running = [], set()
 
-    @queue.task(max_attempts=1)
+    def is_alone() -> bool:
+        return worker._source.quarantine.suspect is not None
+
+    @queue.task
     async def bad():
-        await until(lambda: attempts)
+        await until(lambda: running or is_alone())
         await fragile.start_failing_task()
 
-    @queue.task(max_attempts=2)
+    @queue.task
     async def innocent():
         attempts.append(current_attempt())
-        entry_count = fragile.entry_count
-        await until(lambda: worker.statistics.failed or fragile.entry_count > entry_count)
-        if fragile.entry_count > entry_count:
+        if not is_alone():
+            running.add(entry_count := fragile.entry_count)
+            while fragile.is_open and fragile.entry_count == entry_count:
+                await asyncio.sleep(0)
+            running.clear()
             raise ConnectionError("the connection is closed")
 
     await queue.aenqueue_many([bad.job(), innocent.job()])
-    async with asyncio.timeout(DEADLINE_S), QueueWorker(queue) as worker:
+    async with asyncio.timeout(DEADLINE_S), QueueWorker(queue, concurrency=concurrency) as worker:
         await worker.run(until=lambda counts: counts.done + counts.failed == 2)
-    assert (worker.statistics.done, attempts[:2]) == (1, [1, 1])
+    assert (worker.statistics.done, attempts) == (1, [1, 1, 2, 2])
 
 
 async def test_a_worker_pauses_only_if_no_child_has_its_lifespan(name, queues, monkeypatch):
