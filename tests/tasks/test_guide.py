@@ -5,19 +5,21 @@ import re
 import threading
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, Mock, patch
 
+import httpx
 import pytest
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.trace import get_current_span
 from sqlalchemy import create_engine
 
+from minikafka import KafkaTimeout
 from minikafka.sync import AdminClient
 from minikafka.tasks import Job, QueueWorker, Reject
 
 from ..support.postgres import running_postgres
 from ..support.tasks_guide import PROGRAMS
-from ..support.waiting import block_until
+from ..support.waiting import block_until, until
 
 
 @pytest.fixture
@@ -68,6 +70,30 @@ async def test_calls_with_a_rate_limit_wait_in_turn(app):
     async with QueueWorker(app["partner"]) as worker:
         await worker.run(until=lambda statistics: statistics.done == 3)
     assert (events, app["call_partner"].await_count) == ([0.2, "waited"] * 3, 3)
+
+
+async def test_a_web_service_refuses_the_calls_beyond_its_limit(app, kafka_queues):
+    app["waiting"], may_send, send = asyncio.Semaphore(3), asyncio.Event(), app["welcome"].aenqueue
+
+    async def send_late(user_id: int) -> None:
+        await may_send.wait()
+        await send(user_id)
+
+    async def status_of(user_id: int) -> int:
+        return (await client.post("/welcomes", params={"user_id": user_id})).status_code
+
+    transport = httpx.ASGITransport(app["api"])
+    async with httpx.AsyncClient(transport=transport, base_url="http://test") as client:
+        with patch.dict(app, welcome=Mock(aenqueue=send_late)):
+            accepted = asyncio.gather(*map(status_of, range(3)))
+            await until(app["waiting"].locked)
+            assert await status_of(3) == 503
+            may_send.set()
+            assert await accepted == [202] * 3
+        with patch.dict(app, welcome=Mock(aenqueue=AsyncMock(side_effect=KafkaTimeout()))):
+            assert [await status_of(4) for _ in range(3)] == [503] * 3
+        assert await status_of(5) == 202
+    assert sorted(job.args[0] for job in kafka_queues.enqueued(app["mail"])) == [0, 1, 2, 5]
 
 
 def test_a_retry_stays_in_its_trace(app, kafka_queues, kafka_broker):
