@@ -19,7 +19,7 @@ from minikafka.protocol.records import iterate, iterate_batches
 
 from ...support.controllers import VoterAdded, controller_of, creating, populated, started
 from ..in_process import as_after_kill
-from ..replica.unreliable_files import BROKEN, FULL, UnreliableFiles
+from ..replica.unreliable_files import BROKEN, FULL, UnreliableFiles, lack_descriptors_once
 
 
 async def test_a_replay_gives_the_same_image(tmp_path: Path) -> None:
@@ -101,6 +101,15 @@ async def test_a_refused_command_writes_nothing(tmp_path: Path) -> None:
     decision = await controller.submit(creating("a b"))
     assert decision.error_code is ErrorCode.INVALID_TOPIC_EXCEPTION
     assert controller.end_offset == before
+
+
+async def test_a_record_is_applied_once_a_descriptor_is_free(tmp_path: Path, monkeypatch) -> None:
+    controller = await populated(tmp_path)
+    monkeypatch.setattr(service_module, "REPLAY_RETRY_S", 0)
+    errors = lack_descriptors_once(monkeypatch, controller._log, "_read")
+    assert (await controller.submit(creating("c"))).error_code is ErrorCode.NONE
+    assert "c" in controller.image.topics
+    assert not errors
 
 
 async def test_a_full_disk_refuses_a_command_and_the_next_one_works(tmp_path: Path) -> None:

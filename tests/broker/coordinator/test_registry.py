@@ -23,6 +23,7 @@ from minikafka.protocol.errors import ErrorCode
 from ...support.parts import parts_of
 from ...support.waiting import until
 from ..in_process import ServedNode, batch_of, serving
+from ..replica.unreliable_files import lack_descriptors_once
 
 TOPIC = "__counters"
 KEY_TYPE = 100
@@ -117,6 +118,18 @@ async def test_snapshots_and_updates_are_replayed_in_order(tmp_path: Path, monke
         loading = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         await until(lambda: all(counters.read(each) is not loading for each in ("apples", "pears")))
         assert (counters.read("apples"), counters.read("pears")) == (10, None)
+
+
+async def test_a_shard_is_loaded_once_a_descriptor_is_free(tmp_path: Path, monkeypatch) -> None:
+    register(monkeypatch)
+    async with serving(tmp_path) as node:
+        await find_coordinator(node)
+        await parts_of(node.node).coordinators.counters.running.change("apples", b"=5")
+    errors = lack_descriptors_once(monkeypatch, CounterShard, "replay")
+    async with serving(tmp_path) as node:
+        counters = parts_of(node.node).coordinators.counters.running
+        await until(lambda: isinstance(counters._listed_shards(), list))  # Nothing is loading.
+        assert (errors, counters.read("apples")) == ([], 5)
 
 
 async def test_a_coordinator_waits_for_its_feature(tmp_path: Path, monkeypatch) -> None:

@@ -3,10 +3,17 @@
 import asyncio
 import errno
 import os
+import threading
 
 import pytest
 
-from minikafka.broker.log.files import QUIET_CHECKPOINTS, Files, OutOfDescriptors, StorageFailed
+from minikafka.broker.log.files import (
+    QUIET_CHECKPOINTS,
+    RETRY_OPEN_S,
+    Files,
+    OutOfDescriptors,
+    StorageFailed,
+)
 from minikafka.broker.log.spares import SPARE_DESCRIPTORS
 from minikafka.broker.log.system_calls import SystemCalls
 
@@ -78,6 +85,25 @@ async def test_a_failed_fsync_is_final_although_another_file_could_not_be_opened
     calls.free, calls.fdatasync, calls.send_to_drive = 0, fail, None
     with pytest.raises(StorageFailed):
         await files.flush([str(tmp_path), file])
+
+
+async def test_a_retry_does_not_overtake_an_fsync_that_is_about_to_fail(files, calls, tmp_path):
+    errors, has_returned = [OSError(errno.EIO, os.strerror(errno.EIO))], threading.Event()
+
+    def fail_once(descriptor):
+        if errors:  # The system reports a lost write only once.
+            error = errors.pop()
+            has_returned.wait(3 * RETRY_OPEN_S)
+            raise error
+
+    file = files.open(str(tmp_path / "log"), create=True)
+    calls.free, calls.fdatasync, calls.send_to_drive = 0, fail_once, None
+    flush = asyncio.create_task(files.flush([str(tmp_path), file]))
+    flush.add_done_callback(lambda _: has_returned.set())
+    await until(lambda: calls.refusals)
+    calls.free = 1
+    with pytest.raises(StorageFailed):
+        await flush
 
 
 def test_a_change_does_not_begin_without_its_spares(files, calls, tmp_path):

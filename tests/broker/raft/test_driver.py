@@ -29,7 +29,7 @@ from ..controller.quorum_cluster import (
     on_unreliable_disks,
     reserving,
 )
-from ..replica.unreliable_files import BROKEN, FULL
+from ..replica.unreliable_files import BROKEN, FULL, lack_descriptors_once
 
 
 def log_bytes(node: ControllerNode) -> bytes:
@@ -74,6 +74,17 @@ async def test_committed_records_reach_every_node_with_the_same_offset(tmp_path:
         assert [each.heard for each in nodes.up] == [leader.heard] * 3
         assert [at for at, _ in leader.heard] == list(range(leader.controller.end_offset))
         assert len({log_bytes(each) for each in nodes.up}) == 1
+
+
+async def test_a_leader_outlasts_a_fetch_without_a_descriptor(tmp_path: Path, monkeypatch) -> None:
+    async with cluster(tmp_path) as nodes:
+        leader = await nodes.leader()
+        await nodes.settle()
+        errors = lack_descriptors_once(monkeypatch, leader.controller._log, "read")
+        assert (await leader.controller.submit(reserving(1))).error_code is ErrorCode.NONE
+        await nodes.settle()
+        assert (errors, leader.failures) == ([], [])
+        assert {each.controller.image.next_producer_id for each in nodes.up} == {1000}
 
 
 async def test_a_killed_leader_is_replaced_and_comes_back_as_a_follower(tmp_path: Path) -> None:

@@ -6,7 +6,14 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from minikafka.broker.config.topic import TopicConfig
-from minikafka.broker.log.files import DiskFull, File, Files, StorageError, StorageFailed
+from minikafka.broker.log.files import (
+    DiskFull,
+    File,
+    Files,
+    OutOfDescriptors,
+    StorageError,
+    StorageFailed,
+)
 from minikafka.broker.log.log import Log, LogOptions
 from minikafka.broker.log.scan import Gaps
 from minikafka.broker.metadata.image import PartitionImage
@@ -114,3 +121,16 @@ def open_partition(
     partition = Partition("orders", index, log, config, Producers(), epochs, NoStorage())
     partition.lead(PartitionImage(index, (1,), (1,), 1, 0, 0), {}, 0)
     return partition
+
+
+def lack_descriptors_once(monkeypatch, owner: object, method: str) -> list[OutOfDescriptors]:
+    """Let the next call of a method find no free descriptor; the list is empty after that."""
+    errors, real = [OutOfDescriptors("too many open files")], getattr(owner, method)
+
+    def call(*arguments):
+        if errors:
+            raise errors.pop()
+        return real(*arguments)
+
+    monkeypatch.setattr(owner, method, call)
+    return errors
