@@ -81,6 +81,20 @@ def test_the_leader_of_a_group_does_not_create_the_topic_of_a_former_member():
     assert play(use_and_leave) == ["new"]
 
 
+def test_a_leader_that_has_unsubscribed_forgets_the_topics_of_its_group(monkeypatch):
+    monkeypatch.setattr("minikafka.client.network.metadata.MAX_IDLE_MS", REFRESH_MS)
+
+    async def use_and_leave(options, delete):
+        async with Consumer("old", group_id="billing", **options) as leader:
+            await leader.getmany(5000)
+            assert leader.assignment() == {("old", 0)}
+            await leader.unsubscribe()
+            await delete()
+            assert leader._running.network.metadata.request(0).topics == []
+
+    assert play(use_and_leave) == []
+
+
 @pytest.mark.parametrize("max_age_ms", [REFRESH_MS, 300_000])
 @pytest.mark.parametrize("topic", ["old", "new"])
 def test_a_producer_creates_only_the_topics_to_which_it_sends(topic, max_age_ms):

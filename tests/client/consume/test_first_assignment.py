@@ -1,5 +1,6 @@
 """What happens between the start of a group's consumer and its first read."""
 
+import asyncio
 import uuid
 
 import pytest
@@ -109,6 +110,20 @@ def test_a_committed_offset_comes_first(shared_broker, topic, options, seek, cap
         assert consumer.getone().value == b"next"
     count = 1 if seek else 0
     block_until(lambda: sum(each.name == positions.log.name for each in caplog.records) == count)
+
+
+def test_a_seek_waits_for_a_topic_that_is_about_to_appear():
+    async def story(group):
+        async with group.consumer(group_id=None) as consumer:
+            consumer.subscribe(["t1"])
+            seek = asyncio.create_task(consumer.seek_to_beginning())
+            await asyncio.sleep(1)
+            assert not seek.done()
+            await group.create_topic()
+            await seek
+            assert consumer.assignment() == {("t1", 0), ("t1", 1)}
+
+    SimulatedGroup("eager").run(story)
 
 
 def test_a_seek_of_one_partition_is_refused_before_the_first_read(topic, options):
