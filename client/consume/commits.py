@@ -204,9 +204,7 @@ class Commits:
             while (error := await self._commit_once(commit, deadline_ms)) is not None:
                 if self._network.now_ms() >= deadline_ms:
                     raise error
-                pause_ms = self._network.settings.retry_backoff_ms
-                until_ms = min(deadline_ms, self._network.now_ms() + pause_ms)
-                await self._network.changed.wait(until_ms)
+                await self._network.pause(deadline_ms)
         self._note_stored(commit)
 
     def _note_stored(self, commit: Commit) -> None:

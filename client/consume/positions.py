@@ -35,7 +35,6 @@ from ..record import OffsetAndMetadata
 from .first_assignment import FirstAssignment, LogEnd, Start
 from .start import Facts, choose_start
 from .subscription import PartitionState, Subscription, TopicSelection
-from .truncation import leader_epoch
 from .unread import UnreadPartitions
 
 log = logging.getLogger(__name__)
@@ -402,8 +401,7 @@ class Positions:
         After `leader_wait_ms`, leaves out partitions without a leader, as `query_leaders` does.
         """
         times = {state.name: state.reset_to or 0 for state, _ in asked}
-        metadata = self._network.metadata
-        epochs = {state.name: leader_epoch(metadata, state) for state, _ in asked}
+        epochs = {name: self._network.metadata.leader_epoch(*name) for name in times}
         found = await self.offsets_at(times, leader_wait_ms)
         # With "latest", only a topic that may have been hidden starts at a time.
         hidden = [name for name in found if times[name] >= 0 and self.starts_at_end]

@@ -23,15 +23,9 @@ _FIRST_VERSION: Final = 3
 """As in Kafka's Java client: version 2 needs the right to change the cluster."""
 
 
-def leader_epoch(metadata: Metadata, state: PartitionState) -> int:
-    """Return the leader epoch in the client's metadata, NO_EPOCH if it is unknown."""
-    partition = metadata.partition(*state.name)
-    return partition.leader_epoch if partition is not None else NO_EPOCH
-
-
 def must_check(metadata: Metadata, state: PartitionState) -> bool:
     """Return whether the position has to be checked before the next fetch."""
-    epoch = leader_epoch(metadata, state)
+    epoch = metadata.leader_epoch(*state.name)
     # Records that the consumer has not taken yet will give the position an epoch.
     has_epoch = state.position_epoch != NO_EPOCH or not state.is_drained
     return has_epoch and epoch not in (NO_EPOCH, state.checked_epoch)

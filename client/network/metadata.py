@@ -36,7 +36,7 @@ from ...protocol.api.metadata import (
     MetadataResponseTopic,
 )
 from ...protocol.errors import ErrorCode
-from ...protocol.primitives import ZERO_UUID, ProtocolError
+from ...protocol.primitives import NO_EPOCH, ZERO_UUID, ProtocolError
 from ...protocol.topic_partition import TopicPartition
 from .reactions import METADATA
 
@@ -275,6 +275,11 @@ class Metadata:
         if partition is None or partition.leader not in self.brokers:
             return None
         return partition.leader
+
+    def leader_epoch(self, topic: str, index: int) -> int:
+        """Return the partition's leader epoch, or NO_EPOCH if it is unknown."""
+        partition = self.partition(topic, index)
+        return NO_EPOCH if partition is None else partition.leader_epoch
 
     def is_replaced(self, address: str, partitions: Iterable[tuple[str, int]]) -> bool:
         """Return whether the broker at HOST:PORT has gone, or another leads one of the partitions.

@@ -36,7 +36,6 @@ from ...protocol.api.offset_for_leader_epoch import (
     OffsetForLeaderEpochResponse,
 )
 from ...protocol.errors import ErrorCode, KafkaError
-from ...protocol.primitives import NO_EPOCH
 from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import KafkaTimeout, last_error, reason_of
@@ -119,7 +118,7 @@ async def retry(network: Network, attempt: Callable[[int], Awaitable[T]], timeou
                 message = f"no result within {timeout_ms} ms{last_error(reason)}"
                 raise KafkaTimeout(message) from error
             network.retry_log.note("Admin request", "the cluster", error)
-        await _pause(network, deadline_ms)
+        await network.pause(deadline_ms)
 
 
 async def change(
@@ -137,7 +136,7 @@ async def change(
             network.avoid(connection.address)  # It may be cut off, and name itself as controller.
         if not has_moved or network.now_ms() >= deadline_ms:
             return outcomes
-        await _pause(network, deadline_ms)
+        await network.pause(deadline_ms)
 
 
 class OffsetAndTimestamp(NamedTuple):
@@ -227,8 +226,7 @@ def epoch_request(
     """Make the request for the end offsets of these leader epochs, or of PRESENT_EPOCH."""
     topics: dict[str, OffsetForLeaderEpochRequestTopic] = {}
     for (name, index), epoch in epochs.items():
-        known = metadata.partition(name, index)
-        present = NO_EPOCH if known is None else known.leader_epoch
+        present = metadata.leader_epoch(name, index)
         topic = topics.setdefault(name, OffsetForLeaderEpochRequestTopic(topic=name, partitions=[]))
         topic.partitions.append(
             OffsetForLeaderEpochRequestPartition(
@@ -280,7 +278,7 @@ async def query_leaders(
                     found[partition] = result
         if len(found) < len(numbers):
             network.request_refresh()
-            await _pause(network, deadline_ms)
+            await network.pause(deadline_ms)
     return found
 
 
@@ -340,9 +338,3 @@ async def _query_once(
         if not error.retriable:
             raise
         return dict.fromkeys(numbers, error)
-
-
-async def _pause(network: Network, deadline_ms: int) -> None:
-    """Wait for the next change of the network, for `retry_backoff_ms` at most."""
-    pause_ms = network.settings.retry_backoff_ms
-    await network.changed.wait(min(deadline_ms, network.now_ms() + pause_ms))

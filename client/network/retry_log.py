@@ -13,12 +13,11 @@ from weakref import WeakSet
 
 from ...hosting.system.processes import register_at_fork
 from ...protocol.errors import KafkaError
+from ...transport.addresses import Address
 from ..options.config import parse_servers
 from .retry_warnings import RETRIED_WITHIN_MS, RetryWarnings, is_unavailability
 
 log = logging.getLogger(__name__)
-
-Address = tuple[str, int]
 
 
 class _Process:
