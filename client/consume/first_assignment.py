@@ -51,7 +51,6 @@ class FirstAssignment:
     """The start positions of one member; each can be taken once."""
 
     def __init__(self) -> None:
-        """Begin without a seek and without end offsets."""
         self._seek_time: int | None = None
         self._ends: dict[TopicPartition, LogEnd] = {}
         self._is_complete = True

@@ -330,7 +330,6 @@ class ConsumerSession:
             self.network.request_refresh()
 
     def _find_positions(self, new: Iterable[PartitionState]) -> None:
-        """Start to find the positions that are missing."""
         lacking = [each for each in new if each.position is None and each.reset_to is None]
         self.fetcher.positions.begin(lacking)
         self.fetcher.wake()
@@ -687,7 +686,6 @@ class Listeners(RebalanceListener):
     """Calls several listeners, one after the other."""
 
     def __init__(self, *listeners: RebalanceListener) -> None:
-        """Call these listeners in this order."""
         self._listeners = listeners
 
     async def on_partitions_revoked(self, revoked: set[TopicPartition]) -> None:

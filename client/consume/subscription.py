@@ -54,7 +54,6 @@ class Subscription:
     """The assigned partitions of one consumer."""
 
     def __init__(self) -> None:
-        """Start without partitions."""
         self.partitions: dict[TopicPartition, PartitionState] = {}
         self.epoch = 0
         """Rises with every change, except when records are taken."""
@@ -268,7 +267,6 @@ class PartitionState:
         self.last_stable_offset: int | None = None
 
     def __str__(self) -> str:
-        """Return topic and partition as messages name them."""
         return f"{self.name.topic}-{self.name.partition}"
 
     @property

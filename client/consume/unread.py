@@ -29,7 +29,6 @@ class UnreadPartitions:
     """
 
     def __init__(self) -> None:
-        """Begin without topics."""
         self._pattern: Pattern[str] | None = None
         self._topics: dict[str, TopicInfo] = {}
         self._starts: dict[str, int] = {}

@@ -69,7 +69,6 @@ class ControlPlane:
             link.close()
 
     async def _link(self, node_id: int, timeout_ms: int) -> "ControlLink":
-        """Return the open link to a node, or open one."""
         if (known := self._open_link(node_id)) is not None:
             return known
         host, port = await self._address(node_id, timeout_ms)
@@ -190,7 +189,6 @@ class ControlLink:
 
 
 def _error(refused: Refused) -> KafkaError:
-    """Return the exception for an error response of a control plane."""
     if refused.error == ErrorCode.UNSUPPORTED_VERSION.name:
         return UnsupportedByCluster(refused.message)
     known = ErrorCode.__members__.get(refused.error, ErrorCode.UNKNOWN_SERVER_ERROR)

@@ -87,7 +87,6 @@ class RetryWarnings:
     """
 
     def __init__(self) -> None:
-        """Start with a cluster that responds."""
         self._silence: _Span | None = None
         """The failures since a broker last responded."""
         self._recovering_until_ms = 0

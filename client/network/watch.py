@@ -35,7 +35,6 @@ class Watch:
         """Do nothing: the watch has begun."""
 
     def __exit__(self, *_: object) -> None:
-        """Call `end`."""
         self.end()
 
     def end(self, *_: object) -> None:
