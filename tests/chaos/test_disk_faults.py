@@ -7,9 +7,6 @@ and nothing is acknowledged after that. In either case every acknowledged record
 
 import asyncio
 import gc
-import re
-import shutil
-import subprocess
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -35,16 +32,16 @@ from ..broker.in_process import (
     records_of,
 )
 from ..support.volumes import small_volume
-from ..support.waiting import DEADLINE_MS, DEADLINE_S, until
+from ..support.waiting import DEADLINE_MS, until
+from . import strace
+from .strace import Strace, needs_strace
 
 TOPIC = "orders"
 StartNode: TypeAlias = Callable[..., Broker]
-STRACE = shutil.which("strace")
 DISK = "6m"
 BALLAST_BYTES = 2 << 20
 VALUE_BYTES = 20_000
 MAX_BATCHES = 2_000
-_TRACED = re.compile(r"TracerPid:\t[1-9]")
 
 
 @pytest.fixture
@@ -138,45 +135,9 @@ async def read_all(node: Broker) -> list[bytes]:
         return await orders.read()
 
 
-class Strace:
-    """strace on a running node: from here on, some of its system calls fail."""
-
-    def __init__(self, node: Broker, inject: str, path: Path | None = None) -> None:
-        assert STRACE is not None
-        calls = inject.split(":")[0]
-        command = [STRACE, "-f", "-q", "-o", "/dev/null", "-p", str(node.pid)]
-        command += ["-e", f"trace={calls}", "-e", f"inject={inject}"]
-        command += ["-P", str(path)] if path is not None else []
-        self._process = subprocess.Popen(command, stderr=subprocess.PIPE, text=True)
-        self._wait_until_attached(node)
-
-    def _wait_until_attached(self, node: Broker) -> None:
-        """Every thread of the node says who traces it, unless a call has already failed."""
-        tasks = Path(f"/proc/{node.pid}/task")
-        while node.is_running and not _are_traced(tasks):
-            if self._process.poll() is not None and node.is_running:
-                _, reason = self._process.communicate()
-                pytest.skip(f"strace cannot trace a process here: {reason.strip()}")
-
-    def detach(self) -> None:
-        """Let the calls succeed again."""
-        self._process.terminate()
-        self._process.communicate(timeout=DEADLINE_S)
-
-
-def _are_traced(tasks: Path) -> bool:
-    try:
-        return all(_TRACED.search((task / "status").read_text()) for task in tasks.iterdir())
-    except (FileNotFoundError, ProcessLookupError):
-        return False  # A thread has just ended.
-
-
-needs_strace = pytest.mark.skipif(STRACE is None, reason="strace is not installed")
-
-
 def test_a_test_that_may_not_use_strace_is_skipped_and_leaks_nothing(broker, monkeypatch):
     """On Ubuntu, only root may attach strace. The warning about a leak would fail a later test."""
-    monkeypatch.setitem(globals(), "STRACE", "false")
+    monkeypatch.setattr(strace, "STRACE", "false")
 
     async def attach() -> None:
         async with orders_of(broker):

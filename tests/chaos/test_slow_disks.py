@@ -14,7 +14,7 @@ from minikafka import AdminClient, KafkaError
 from minikafka.testing import Cluster
 
 from ..liveness_sim.operations import Clients
-from .test_disk_faults import Strace, needs_strace
+from .strace import Strace, needs_strace
 
 ROUNDS = 3
 LIMIT_S = 300
