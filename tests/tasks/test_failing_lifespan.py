@@ -5,7 +5,7 @@ import contextlib
 
 import pytest
 
-from minikafka import Processes, Tasks, Threads
+from minikafka import DeadLetterTopic, Processes, Tasks, Threads
 from minikafka.client.work import lifespan_state
 from minikafka.client.work.handler import Pause, Reject, Retry
 from minikafka.client.work.lifespan_state import WATCH, LifespanEnded, LifespanState, LifespanWatch
@@ -141,6 +141,46 @@ async def test_a_job_finishes_although_another_ends_the_lifespan_in_each_of_its_
     async with asyncio.timeout(DEADLINE_S), QueueWorker(queue, concurrency=concurrency) as worker:
         await worker.run(until=lambda counts: counts.done + counts.failed == 2)
     assert (worker.statistics.done, attempts) == (1, [1, 1, 2, 2])
+
+
+async def test_a_job_with_one_attempt_need_not_run_alone_after_an_outage(fragile, name, queues):
+    queue, suspects = Queue(name, partitions=1, lifespan=fragile, max_attempts=1), []
+
+    @queue.task(retry_backoff_s=0.01)
+    async def interrupted():
+        suspects.append(worker._source.quarantine.suspect)
+        if len(suspects) == 1:
+            await fragile.start_failing_task()
+
+    await interrupted.aenqueue()
+    async with asyncio.timeout(DEADLINE_S), QueueWorker(queue) as worker:
+        await worker.run(until=lambda counts: counts.done + counts.failed)
+    assert suspects == [None, None]
+
+
+async def test_a_resent_job_is_excused_again_after_an_old_worker_has_passed_it_on(
+    fragile, name, queues, shared_broker
+):
+    queue, attempts = Queue(name, partitions=1, lifespan=fragile), []
+
+    @queue.task(max_attempts=1, retry_backoff_s=0.01)
+    async def log_in():
+        attempts.append(current_attempt())
+        await fragile.start_failing_task()
+
+    async def run_until_dead():
+        async with asyncio.timeout(DEADLINE_S), QueueWorker(queue) as worker:
+            await worker.run(until=lambda counts: counts.failed)
+
+    await log_in.aenqueue()
+    await run_until_dead()
+    assert attempts == [1, 1]
+    letters = DeadLetterTopic(queue.names.dead_letter_topic, **shared_broker.client_options)
+    await letters.resend()
+    async with asyncio.timeout(DEADLINE_S), QueueWorker(Queue(name, partitions=1)) as old:
+        await old.run(until=lambda counts: counts.retried)
+    await run_until_dead()
+    assert attempts == [1, 1, 1, 1]
 
 
 async def test_a_worker_pauses_only_if_no_child_has_its_lifespan(name, queues, monkeypatch):
