@@ -418,8 +418,8 @@ class RaftDriver:
         """
         late_ms = 0 if self._deadline_ms is None else self.elapsed_ms(self._deadline_ms)
         if READ_MS < late_ms < self._timeouts.check_quorum_ms:
-            handle = guarded(partial(self._handle, event), "an event of Raft")
-            self._loop.call_later(READ_MS / 1000, handle)
+            handle = partial(self._handle, event)
+            self._loop.call_later(READ_MS / 1000, guarded(handle, "an event of Raft"))
         else:
             self._handle(event)
 

@@ -33,7 +33,7 @@ WITHOUT_THE_RULE = {
     "network/control_port.py": (1, "one connection"),
     "network/flow.py": (1, "one connection"),
     "network/secure_connection.py": (1, "one connection"),
-    "raft/link.py": (3, "one handshake or request, and the timers that cancel it"),
+    "raft/link.py": (1, "one request with its handshake, whose caller waits for it"),
     "peers/brokers.py": (2, "one request, and one connection"),
     "coordinator/coordinator.py": (1, "it sets its next timer before it does the work"),
     "group/timers.py": (2, "one deadline of one group, whose next request sets it again"),
