@@ -18,6 +18,7 @@ from ..client.administration.positions import (
 )
 from ..client.administration.resets import apply_reset, plan_reset
 from ..client.administration.start_position import AtOffset, AtTime, Beginning, End, StartPosition
+from ..client.errors import CannotConnect, KafkaTimeout
 from ..client.producer import Acks, Producer
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
@@ -66,6 +67,13 @@ class ClusterChanger:
         Contents are {"text": …}, {"base64": …} or null, and headers are [[name, content], …]. With
         `acks` 1, only the leader must have the record; by default, all in-sync replicas.
         """
+        try:
+            return await self._produce(topic, body)
+        except (CannotConnect, KafkaTimeout) as error:
+            # The causes are many, so the page translates only this first part.
+            raise type(error)(f"the cluster has not acknowledged the record: {error}") from error
+
+    async def _produce(self, topic: str, body: Fields) -> Fields:
         value, key = _content(body.get("value")), _content(body.get("key"))
         pairs: list[Any] = _optional(body, "headers", list) or []
         headers = [_header(each) for each in pairs]

@@ -10,10 +10,12 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple, Self
 
-from ..client.admin import GroupDescription
+from ..client.admin import ConfigResource, GroupDescription
 from ..client.administration.positions import Positions, find_group, is_share_group, read_positions
-from ..client.cluster import Cluster, Partition, Segment
+from ..client.cluster import Cluster, Partition, Segment, Topic
+from ..protocol.dead_letters import TOPIC_PREFIX
 from ..protocol.topic_partition import TopicPartition
+from ..tasks.admin.state import DEAD_SUFFIX
 from ..tasks.formats.names import is_delay_name
 from .group_rows import Ends, described_group
 from .reading import (
@@ -34,6 +36,8 @@ MAX_SEGMENTS: Final = 3
 AGE_PER_ITEM_S: Final = 0.02
 """How long a response is reused for each segment, group or committed offset in it."""
 MAX_AGE_S: Final = 30.0
+CONFIGS_AGE_S: Final = 3.0
+UNKNOWN_RULES: Final = {"is_compacted": None, "min_in_sync": None}
 
 
 class Selection(NamedTuple):
@@ -51,8 +55,8 @@ class Selection(NamedTuple):
         return cls(query.get("topic") or None, node, query.get("internal") == "true", page or 0)
 
     def topics_in(self, cluster: Cluster) -> list[str]:
-        """Return the topics that the reader can choose from, with the internal ones last."""
-        topics = sorted(cluster.topics.values(), key=is_hidden)
+        """Return the topics that the reader can choose from, with the ordinary ones first."""
+        topics = sorted(cluster.topics.values(), key=lambda e: (is_hidden(e), _has_dead_letters(e)))
         return [each.name for each in topics if self.with_internal or not is_hidden(each)]
 
     def partitions_in(self, cluster: Cluster) -> tuple[list[Partition], Fields]:
@@ -80,9 +84,15 @@ class PictureReader:
 
     def __init__(self, reader: ClusterReader) -> None:
         self._reader = reader
+        self._rules: dict[str, Fields] = {}
+        """The last known rules of the topics that were drawn last, by name."""
 
     async def describe_partitions(self, selection: Selection) -> Fields:
-        """Return the selected partitions; the `log` of a replica is None unless it is reported."""
+        """Return the selected partitions; the `log` of a replica is None unless it is reported.
+
+        `start` and `end` are None unless the leader has answered a request as the leader. The
+        metadata alone proves nothing: without a controller, it names the last leader for ever.
+        """
         has_segments = await self._reader.detect_minikafka()
         cluster = await self._reader.fresh()
         partitions, position = selection.partitions_in(cluster)
@@ -99,10 +109,13 @@ class PictureReader:
             for replica in row["replicas"]
             if replica["node"] in asked
         ]
-        ends, _ = await asyncio.gather(self._ends_of(partitions), asyncio.gather(*logs))
+        ends, rules, _ = await asyncio.gather(
+            self._ends_of(partitions), self._rules_of(partitions), asyncio.gather(*logs)
+        )
         for row in rows:
             found = ends.get(TopicPartition(row["topic"], row["index"]))
             row |= {"start": found and found.start, "end": found and found.high_watermark}
+            row |= rules.get(row["topic"], UNKNOWN_RULES)
         return position | {"topics": selection.topics_in(cluster), "partitions": rows}
 
     async def describe_groups(self, selection: Selection) -> Fields:
@@ -126,6 +139,29 @@ class PictureReader:
     async def _ends_of(self, partitions: Sequence[Partition]) -> Ends:
         request = partial(self._reader.offsets_of, partitions)
         return await self._reader.shared(f"offsets of {partitions}", request, lambda _: 0)
+
+    async def _rules_of(self, partitions: Sequence[Partition]) -> dict[str, Fields]:
+        """Return the configs of these topics that decide how their partitions are drawn."""
+        names = sorted({each.topic for each in partitions})
+        if not names:
+            return {}
+        _, admin = await self._reader.connect()
+        resources = [ConfigResource.topic(each) for each in names]
+        found = await self._reader.shared(
+            f"configs of {names}",
+            lambda: or_nothing(admin.describe_configs(resources), PART_TIMEOUT_S),
+            lambda _: CONFIGS_AGE_S,
+        )
+        if found is not None:
+            self._rules = {
+                each.name: {
+                    "is_compacted": "compact" in (configs["cleanup.policy"].value or ""),
+                    "min_in_sync": int(configs["min.insync.replicas"].value or 1),
+                }
+                for each, configs in found.items()
+                if {"cleanup.policy", "min.insync.replicas"} <= configs.keys()
+            }
+        return self._rules
 
     async def _add_log(self, partition: Partition, replica: Fields) -> None:
         segments = await self._reader.shared(
@@ -174,6 +210,10 @@ def _candidates(
     known.sort(key=lambda group_id: groups[group_id][0].state == EMPTY)
     possible.sort(key=lambda group_id: bool(groups[group_id][1]))
     return known, possible
+
+
+def _has_dead_letters(topic: Topic) -> bool:
+    return topic.name.startswith(TOPIC_PREFIX) or topic.name.endswith(DEAD_SUFFIX)
 
 
 def _partition_row(partition: Partition) -> Fields:
