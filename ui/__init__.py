@@ -5,8 +5,11 @@ process     runs the server beside a node or a cluster
 listener    the address of the page, and the token for changes
 guard       refuses requests from other websites, and changes without the token
 reading     describes the cluster: nodes, topics, groups and configs
+probes      finds out which brokers respond
 picture     the partitions, segments and groups in the picture of the cluster
 experiments the topic, the group and the members of that picture's experiments
+flow/       the producer and the members of the page Flow
+sandbox     creates and deletes the topics and groups of both
 group_rows  groups of all types as JSON: members, positions and lag
 queues      task queues and groups of workers as JSON, and their purge
 changing    creates topics, writes and resends records, resets and deletes groups, changes configs

@@ -1,40 +1,26 @@
 """The experiments of the cluster's picture: a topic with small segments, and a group that reads it.
 
-One experiment runs at a time. Its members are real consumers in the process of the UI. This module
-chooses all names, so no request can make it read or delete another topic or group.
+One experiment runs at a time. Its members are real consumers in the process of the UI.
 """
 
 import asyncio
-import contextlib
 import logging
-import secrets
-from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Final, TypeVar
+from typing import Final
 
-from ..client.admin import AdminClient, NewTopic
 from ..client.consumer import Consumer
 from ..client.errors import KafkaError
-from ..protocol.errors import GroupIdNotFound, UnknownTopicOrPartition
-from ..protocol.topic_partition import TopicPartition
 from .changing import ClusterChanger
 from .nodes import FOREIGN
 from .reading import ClusterReader, Fields, or_nothing
-
-T = TypeVar("T")
+from .sandbox import RETRY_S, Sandbox, close_in_time, once_known
 
 FIRST_MEMBERS: Final = {"keys": 1, "members": 2}
-"""The kinds of experiment, and the number of members with which each starts."""
+"""The kinds of experiment, and their first members. The page itself offers only `keys`."""
 MAX_MEMBERS: Final = 6
-PARTITIONS: Final = 3
-MAX_REPLICAS: Final = 3
 TOPIC_CONFIGS: Final = {"segment.bytes": "350", "retention.bytes": "600"}
 """A segment holds four short records, and retention keeps about two full segments."""
-RETRY_S: Final = 0.1
-NEW_TOPIC_RETRIES: Final = 100
 JOIN_TIMEOUT_S: Final = 10.0
-CLOSE_TIMEOUT_S: Final = 3.0
-"""Time limit for the clean-up when the UI ends; its parent process kills it after 5 s."""
 
 log = logging.getLogger("minikafka.ui")
 
@@ -44,9 +30,7 @@ class Experiment:
     """What an experiment has created; `members` has the task of each consumer by client id."""
 
     kind: str
-    topic: str
-    topic_id: bytes
-    group_id: str
+    sandbox: Sandbox
     members: dict[str, asyncio.Task[None]] = field(default_factory=dict[str, asyncio.Task[None]])
 
 
@@ -66,8 +50,8 @@ class Experiments:
             return {"kind": None}
         return {
             "kind": current.kind,
-            "topic": current.topic,
-            "group_id": current.group_id,
+            "topic": current.sandbox.topic,
+            "group_id": current.sandbox.group_ids[0],
             "members": list(current.members),
             "max_members": MAX_MEMBERS,
         }
@@ -103,25 +87,16 @@ class Experiments:
 
     async def close(self) -> None:
         """End the experiment, or say what remains of it if the cluster does not respond."""
-        with contextlib.suppress(KafkaError, TimeoutError):
-            await asyncio.wait_for(self.end(), CLOSE_TIMEOUT_S)
-        if (left := self._current) is not None:
-            message = "cannot clean up after the experiment: delete topic %s and group %s yourself"
-            log.warning(message, left.topic, left.group_id)
+        await close_in_time(self.end(), lambda: self._current and self._current.sandbox)
 
     async def _start(self, kind: str) -> None:
         async with self._lock, await self._changer.new_admin() as admin:
             await self._end()
-            suffix = secrets.token_hex(3)
-            topic, group_id = f"orders-{suffix}", f"billing-{suffix}"
-            replicas = min(len((await admin.describe_cluster()).brokers), MAX_REPLICAS)
-            # This fails if the topic exists, so an experiment never takes over another's topic.
-            await admin.create_topics([NewTopic(topic, PARTITIONS, replicas, TOPIC_CONFIGS)])
-            (created,) = await _once_known(lambda: admin.describe_topics([topic]))
-            self._current = Experiment(kind, topic, created.id, group_id)
+            sandbox = await Sandbox.create(admin, "orders", ("billing",), TOPIC_CONFIGS)
+            self._current = Experiment(kind, sandbox)
             # A group has a lag only where it has committed an offset.
-            starts = {TopicPartition(topic, index): 0 for index in range(PARTITIONS)}
-            await _once_known(lambda: admin.alter_group_offsets(group_id, starts))
+            starts = dict.fromkeys(sandbox.partitions, 0)
+            await once_known(lambda: admin.alter_group_offsets(sandbox.group_ids[0], starts))
             for _ in range(FIRST_MEMBERS[kind]):
                 await self._add_member(self._current)
 
@@ -129,7 +104,7 @@ class Experiments:
         if (current := self._current) is not None:
             await _stop(list(current.members.values()))
             async with await self._changer.new_admin() as admin:
-                await _delete(admin, current)
+                await current.sandbox.delete(admin)
             self._current = None
 
     def _require_current(self) -> Experiment:
@@ -146,7 +121,7 @@ class Experiments:
         task.add_done_callback(lambda _: experiment.members.pop(name))
         # A consumer that is stopped before it knows its member id cannot leave, and the group would
         # wait for it until its session ends.
-        await or_nothing(self._until_joined(experiment.group_id, name), JOIN_TIMEOUT_S)
+        await or_nothing(self._until_joined(experiment.sandbox.group_ids[0], name), JOIN_TIMEOUT_S)
 
     async def _until_joined(self, group_id: str, client_id: str) -> None:
         _, admin = await self._reader.connect()
@@ -159,11 +134,11 @@ class Experiments:
     async def _consume(self, experiment: Experiment, name: str) -> None:
         try:
             async with Consumer(
-                experiment.topic,
+                experiment.sandbox.topic,
                 bootstrap_servers=self._reader.bootstrap_servers,
                 connector=self._reader.connector,
                 client_id=name,
-                group_id=experiment.group_id,
+                group_id=experiment.sandbox.group_ids[0],
                 auto_offset_reset="earliest",
                 allow_auto_create_topics=False,
                 heartbeat_interval_ms=500,  # A member learns of a rebalance from its heartbeat.
@@ -175,26 +150,8 @@ class Experiments:
             log.warning("%s of the experiment has stopped: %s", name, error)
 
 
-async def _once_known(request: Callable[[], Awaitable[T]]) -> T:
-    """Repeat a request about a new topic, because brokers learn of it one after the other."""
-    for _ in range(NEW_TOPIC_RETRIES):
-        with contextlib.suppress(UnknownTopicOrPartition):
-            return await request()
-        await asyncio.sleep(RETRY_S)
-    return await request()
-
-
 async def _stop(members: list[asyncio.Task[None]]) -> None:
     """Return when these consumers have left their group."""
     for each in members:
         each.cancel()
     await asyncio.gather(*members, return_exceptions=True)
-
-
-async def _delete(admin: AdminClient, experiment: Experiment) -> None:
-    with contextlib.suppress(GroupIdNotFound):
-        await admin.delete_groups([experiment.group_id])
-    with contextlib.suppress(UnknownTopicOrPartition):
-        (topic,) = await admin.describe_topics([experiment.topic])
-        if topic.id == experiment.topic_id:  # Otherwise, a user has created it again.
-            await admin.delete_topics([experiment.topic])

@@ -48,10 +48,14 @@ For clusters that `minikafka cluster --ui` or the test kit has started:
     DELETE /api/experiment              end it
     POST   /api/experiment/members      add a member to its group
     DELETE /api/experiment/members      stop a member
+    GET    /api/flow                    the state of the page Flow
+    POST   /api/flow/ACTION             change it (see `flow/control`)
 
 `changing` describes the JSON objects of these requests, which need the token as a header. Responses
 are JSON; an error is {"error": SENTENCE} with a status of 400 or more. Times are in ms
 since 1970. A value that no broker reports, or that the UI's user may not see, is null.
+
+The parameter `group` replaces ID, GROUP or the NAME of configs; see `name_in`.
 
 Pages use relative URLs, so that a reverse proxy can serve them below a path.
 
@@ -79,6 +83,7 @@ from ..transport.page_server import PROMETHEUS_TEXT
 from .changing import ClusterChanger
 from .chapters import chapter_page, chapter_picture
 from .experiments import FIRST_MEMBERS, Experiments
+from .flow.control import FlowControl
 from .guard import SECURITY_HEADERS, Guard
 from .live import LiveReader
 from .metrics import merge
@@ -95,6 +100,11 @@ Handler: TypeAlias = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 STATIC: Final = Path(__file__).with_name("static")
 MAX_REQUEST_BYTES: Final = 4 << 20
+MAX_LINE_BYTES: Final = 128 << 10
+"""A group's id can have 32,767 bytes, and a URL needs up to three for each."""
+GROUP: Final = "{id:[^/]+}"
+"""The default pattern of a part of a path refuses braces."""
+CONFIGS: Final = "/api/configs/{kind:topic|broker|group}/{name:[^/]+}"
 SHUTDOWN_TIMEOUT_S: Final = 1.0
 METRICS_TIMEOUT_S: Final = 8.0
 """Time limit for the metrics of the nodes: Prometheus waits 10 s by default."""
@@ -148,6 +158,7 @@ class UiServer:
         self._changer = ClusterChanger(reader)
         self._picture = PictureReader(reader)
         self._experiments = Experiments(reader, self._changer, is_allowed=bool(settings.nodes_url))
+        self._flow = FlowControl(reader, self._changer, is_allowed=bool(settings.nodes_url))
         self._live = LiveReader(reader)
         self._queues = QueueReader(reader)
         self._streams = Streams()
@@ -179,32 +190,32 @@ class UiServer:
             r"/tutorials/{number:\d+}/pictures/{index:\d+}", self._chapter_picture
         )
         application.router.add_get("/api/groups", self._groups)
-        application.router.add_get("/api/groups/{id}", self._group)
+        application.router.add_get(f"/api/groups/{GROUP}", self._group)
         application.router.add_get("/api/queues", self._all_queues)
-        application.router.add_get("/api/queues/{id}", self._queue)
-        application.router.add_get("/api/queues/{id}/jobs", self._jobs)
-        application.router.add_post("/api/queues/{id}/retry", self._retry_now)
-        application.router.add_post("/api/queues/{id}/pause", self._pause)
-        application.router.add_post("/api/queues/{id}/resume", self._resume)
-        application.router.add_post("/api/queues/{id}/cancel-job", self._cancel_job)
-        application.router.add_post("/api/queues/{id}/retry-job", self._retry_job)
-        application.router.add_post("/api/queues/{id}/purge", self._purge)
-        application.router.add_get("/api/configs/{kind:topic|broker|group}/{name}", self._configs)
+        application.router.add_get(f"/api/queues/{GROUP}", self._queue)
+        application.router.add_get(f"/api/queues/{GROUP}/jobs", self._jobs)
+        application.router.add_post(f"/api/queues/{GROUP}/retry", self._retry_now)
+        application.router.add_post(f"/api/queues/{GROUP}/pause", self._pause)
+        application.router.add_post(f"/api/queues/{GROUP}/resume", self._resume)
+        application.router.add_post(f"/api/queues/{GROUP}/cancel-job", self._cancel_job)
+        application.router.add_post(f"/api/queues/{GROUP}/retry-job", self._retry_job)
+        application.router.add_post(f"/api/queues/{GROUP}/purge", self._purge)
+        application.router.add_get(CONFIGS, self._configs)
         application.router.add_post("/api/topics", self._create_topic)
         application.router.add_delete("/api/topics/{name}", self._delete_topic)
         application.router.add_post("/api/topics/{name}/messages", self._produce)
         application.router.add_post("/api/topics/{name}/resend", self._resend)
-        application.router.add_post("/api/groups/{id}/offsets", self._reset_offsets)
-        application.router.add_delete("/api/groups/{id}", self._delete_group)
-        application.router.add_patch(
-            "/api/configs/{kind:topic|broker|group}/{name}", self._change_configs
-        )
+        application.router.add_post(f"/api/groups/{GROUP}/offsets", self._reset_offsets)
+        application.router.add_delete(f"/api/groups/{GROUP}", self._delete_group)
+        application.router.add_patch(CONFIGS, self._change_configs)
         application.router.add_post("/api/nodes", self._add_node)
         application.router.add_post("/api/links", self._change_link)
         application.router.add_post(
             rf"/api/nodes/{{id:\d+}}/{{action:{'|'.join(ACTIONS)}}}", self._change_node
         )
         self._add_picture_routes(application.router)
+        application.router.add_get("/api/flow", self._flow_state)
+        application.router.add_post("/api/flow/{action}", self._change_flow)
         application.on_response_prepare.append(_add_headers)
         application.on_cleanup.append(self._close)
         return application
@@ -228,7 +239,7 @@ class UiServer:
         return handle
 
     async def _close(self, application: web.Application) -> None:
-        await self._experiments.close()
+        await asyncio.gather(self._experiments.close(), self._flow.close())
         self._nodes.close()
         await self._decoder.close()
         await self._reader.close()
@@ -282,6 +293,13 @@ class UiServer:
 
     async def _start_experiment(self, request: web.Request) -> web.StreamResponse:
         return await self._change(self._experiments.start(request.match_info["kind"]))
+
+    async def _flow_state(self, request: web.Request) -> web.StreamResponse:
+        return success(self._flow.describe())
+
+    async def _change_flow(self, request: web.Request) -> web.StreamResponse:
+        body = await body_of(request) if request.can_read_body else {}
+        return await self._change(self._flow.change(request.match_info["action"], body))
 
     async def _topics(self, request: web.Request) -> web.StreamResponse:
         return success(await self._reader.list_topics())
@@ -340,39 +358,39 @@ class UiServer:
         return success(await self._reader.list_groups())
 
     async def _group(self, request: web.Request) -> web.StreamResponse:
-        return success(await self._reader.describe_group(request.match_info["id"]))
+        return success(await self._reader.describe_group(name_in(request, "id")))
 
     async def _all_queues(self, request: web.Request) -> web.StreamResponse:
         return success(await self._queues.list_queues())
 
     async def _queue(self, request: web.Request) -> web.StreamResponse:
-        return success(await self._queues.describe_queue(request.match_info["id"]))
+        return success(await self._queues.describe_queue(name_in(request, "id")))
 
     async def _jobs(self, request: web.Request) -> web.StreamResponse:
-        steps = self._queues.search(request.match_info["id"], request.query)
+        steps = self._queues.search(name_in(request, "id"), request.query)
         return await self._streams.send(request, "search", steps)
 
     async def _retry_now(self, request: web.Request) -> web.StreamResponse:
-        return await self._change(self._queues.retry_now(request.match_info["id"]))
+        return await self._change(self._queues.retry_now(name_in(request, "id")))
 
     async def _resume(self, request: web.Request) -> web.StreamResponse:
-        return await self._change(self._queues.resume(request.match_info["id"]))
+        return await self._change(self._queues.resume(name_in(request, "id")))
 
     async def _pause(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)
-        return await self._change(self._queues.pause(request.match_info["id"], body))
+        return await self._change(self._queues.pause(name_in(request, "id"), body))
 
     async def _cancel_job(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)
-        return await self._change(self._queues.cancel_job(request.match_info["id"], body))
+        return await self._change(self._queues.cancel_job(name_in(request, "id"), body))
 
     async def _retry_job(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)
-        return await self._change(self._queues.retry_job(request.match_info["id"], body))
+        return await self._change(self._queues.retry_job(name_in(request, "id"), body))
 
     async def _purge(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)
-        return await self._change(self._queues.purge(request.match_info["id"], body))
+        return await self._change(self._queues.purge(name_in(request, "id"), body))
 
     async def _configs(self, request: web.Request) -> web.StreamResponse:
         return success(await self._reader.describe_configs(resource_of(request)))
@@ -393,10 +411,10 @@ class UiServer:
 
     async def _reset_offsets(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)
-        return await self._change(self._changer.reset_offsets(request.match_info["id"], body))
+        return await self._change(self._changer.reset_offsets(name_in(request, "id"), body))
 
     async def _delete_group(self, request: web.Request) -> web.StreamResponse:
-        return await self._change(self._changer.delete_group(request.match_info["id"]))
+        return await self._change(self._changer.delete_group(name_in(request, "id")))
 
     async def _change_configs(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)
@@ -431,9 +449,17 @@ async def _read_metrics(session: ClientSession, address: str) -> str | None:
         return None
 
 
+def name_in(request: web.Request, part: str) -> str:
+    """Return the name in a part of the path, or that in the parameter `group`.
+
+    A path cannot contain the names "", "." and "..", which a group may have.
+    """
+    return request.query.get("group", request.match_info[part])
+
+
 def resource_of(request: web.Request) -> ConfigResource:
     """Return the topic, the group or the broker in the path; raises ValueError."""
-    name = request.match_info["name"]
+    name = name_in(request, "name")
     if request.match_info["kind"] == "topic":
         return ConfigResource.topic(name)
     if request.match_info["kind"] == "group":
@@ -495,6 +521,7 @@ async def serve(settings: Settings, listening: socket.socket) -> None:
     runner = web.AppRunner(
         UiServer(settings).application(),
         access_log=None,
+        max_line_size=MAX_LINE_BYTES,
         handler_cancellation=True,  # If the browser disconnects.
         shutdown_timeout=SHUTDOWN_TIMEOUT_S,
     )
