@@ -22,6 +22,11 @@ ARGUMENTS = (
     "--disable-component-update",
     "--disable-sync",
 )
+PROJECTOR = {"width": 1280, "height": 720}
+SMALLEST_TEXT = """(root) => Math.min(...[...root.querySelectorAll("*")]
+    .filter((each) => each.checkVisibility() && [...each.childNodes].some((e) => e.data?.trim()))
+    .map((each) => parseFloat(getComputedStyle(each).fontSize)))"""
+"""The size of the smallest text in an element, in pixels."""
 
 
 class Ui(NamedTuple):

@@ -4,10 +4,14 @@ The cluster is real. One picture shows the moment at which a follower has replac
 """
 
 import json
+import time
 from contextlib import ExitStack
+from io import BytesIO
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
+from PIL import Image
 from playwright.sync_api import Locator, Page, expect
 
 from minikafka import NewTopic, TopicPartition
@@ -15,10 +19,15 @@ from minikafka.sync import AdminClient, Consumer, Producer, ShareConsumer
 
 from ..support.agreement import Cluster, create_topics
 from ..support.waiting import DEADLINE_MS, block_until
-from .browser import Ui, start_ui
+from .browser import PROJECTOR, Ui, start_ui
+from .flow_story import figures, says
 
 PICTURES = Path(__file__).parents[2] / "docs" / "pictures"
 MAX_BYTES = 200_000
+MAX_RECORDING_BYTES = 1_500_000
+RECORDING_SIZE = (960, 540)
+FRAME_S = 0.4
+SPEED = 1.5
 SIZE = {"width": 1120, "height": 800}
 CUSTOMERS = ("alice", "bob", "carol")
 KEYS = "alice dave carol bob alice dave alice carol bob dave alice dave bob carol alice dave alice"
@@ -31,6 +40,8 @@ def main() -> None:
     expect.set_options(timeout=DEADLINE_MS)
     PICTURES.mkdir(exist_ok=True)
     with Cluster(nodes=3) as cluster, start_ui(cluster) as ui:
+        record_flow(ui, "ui-flow", "en")
+        record_flow(ui, "ui-flow.ko", "ko")
         show_cluster(ui, cluster.bootstrap_servers)
     with Cluster(nodes=3) as cluster:
         fill(cluster)
@@ -47,13 +58,62 @@ def open_view(ui: Ui, view: str, **options: Any) -> Page:
     return page
 
 
+def record_flow(ui: Ui, name: str, locale: str) -> None:
+    """Write a recording of the story of the page Flow, and a picture of its crash."""
+    options = {"color_scheme": "light", "reduced_motion": "reduce", "locale": locale}
+    page = open_view(ui, "flow", viewport=PROJECTOR, **options)
+    frames: list[tuple[float, bytes]] = []
+
+    def film(seconds: float) -> None:
+        end_s = time.monotonic() + seconds
+        while (now_s := time.monotonic()) < end_s:
+            frames.append((now_s, page.screenshot()))
+            time.sleep(max(now_s + FRAME_S - time.monotonic(), 0))
+
+    page.locator("button.next").click()
+    says(page, "keepsUp")
+    page.wait_for_timeout(3000)
+    for action, seconds in (("burst", 3), ("add", 5), ("add", 2), ("add", 4)):
+        film(seconds)
+        page.locator(f"button.next.{action}").click()
+    film(4)
+    block_until(lambda: 40 < figures(page)["open"][2] < 120)
+    page.locator("button.next.crash").click()
+    film(3)
+    save(name, page)
+    film(11)
+    page.locator("button.next.second").click()
+    film(7)
+    page.locator("button.end").click()
+    says(page, "intro")
+    page.context.close()
+    save_recording(name, frames)
+
+
+def save_recording(name: str, frames: list[tuple[float, bytes]]) -> None:
+    """Write screenshots, each with its time, as a GIF; raises ValueError if that is too large."""
+    images = [Image.open(BytesIO(png)).convert("RGB").resize(RECORDING_SIZE) for _, png in frames]
+    # With one palette and no dithering, a frame stores only the pixels that have changed.
+    width, height = RECORDING_SIZE
+    samples = images[::8]
+    sheet = Image.new("RGB", (width, height * len(samples)))
+    for index, each in enumerate(samples):
+        sheet.paste(each, (0, height * index))
+    palette = sheet.quantize(128, Image.Quantize.MAXCOVERAGE, kmeans=3)
+    first, *others = (each.quantize(palette=palette, dither=Image.Dither.NONE) for each in images)
+    durations_ms = [1000 * (b - a) / SPEED for (a, _), (b, _) in pairwise(frames)]
+    path = PICTURES / f"{name}.gif"
+    first.save(path, save_all=True, append_images=others, duration=[*durations_ms, 2000], loop=0)
+    check_size(path, MAX_RECORDING_BYTES)
+
+
 def show_cluster(ui: Ui, servers: str) -> None:
     """Write the picture of the cluster in both languages: four keys, and four members."""
     replicas = {0: [1, 2, 3], 1: [2, 3, 1], 2: [3, 1, 2]}
     configs = {"segment.bytes": "350"}
     create_topics(servers, NewTopic("orders", replica_assignments=replicas, configs=configs))
     size = {"width": 1280, "height": 1200}
-    page = open_view(ui, "overview", viewport=size, color_scheme="light", device_scale_factor=1.25)
+    page = open_view(ui, "overview", viewport=size, color_scheme="light", device_scale_factor=1.125)
     for key in KEYS.split():
         page.get_by_label("Key").fill(key)
         with page.expect_response("**/messages"):
@@ -148,9 +208,13 @@ def save(name: str, content: Page | Locator) -> None:
     """Write a picture without animations; raises ValueError if the file is too large."""
     path = PICTURES / f"{name}.png"
     content.screenshot(path=path, animations="disabled")
+    check_size(path, MAX_BYTES)
+
+
+def check_size(path: Path, limit_bytes: int) -> None:
     size = path.stat().st_size
-    if size > MAX_BYTES:
-        raise ValueError(f"{path} has {size} bytes, more than {MAX_BYTES}")
+    if size > limit_bytes:
+        raise ValueError(f"{path} has {size} bytes, more than {limit_bytes}")
     print(path, size)
 
 

@@ -5,6 +5,8 @@ import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+import pytest
+
 PACKAGE = Path(__file__).parents[2]
 SENTENCES = PACKAGE / "ui" / "static" / "texts" / "ko.sentences.js"
 SENTENCE = re.compile(r'^  "(.+?)":', re.MULTILINE)
@@ -57,6 +59,7 @@ def logged_decisions() -> Iterator[str]:
                     pass
 
 
-def test_the_picture_of_the_cluster_has_each_text_in_both_languages():
-    english, korean = (SENTENCES.with_name(f"{each}.cluster.js") for each in ("en", "ko"))
+@pytest.mark.parametrize("page", ["cluster", "flow"])
+def test_a_page_has_each_text_in_both_languages(page):
+    english, korean = (SENTENCES.with_name(f"{each}.{page}.js") for each in ("en", "ko"))
     assert SENTENCE.findall(english.read_text()) == SENTENCE.findall(korean.read_text())

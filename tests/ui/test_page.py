@@ -34,7 +34,8 @@ HIDE = """(isHidden) => {
 }"""
 VIEWS = {
     "overview": "Overview",
-    "live": "Live picture",
+    "flow": "Flow",
+    "live": "Replication",
     "topics": "Topics",
     "topics/orders/records": "orders",
     "topics/orders/partitions": "orders",
@@ -661,12 +662,8 @@ def test_the_overview_names_topics_with_one_replica(ui, cluster):
 @pytest.mark.parametrize("is_controller", [True, False], ids=["controller", "majority"])
 def test_a_cluster_without_a_controller_is_not_well(ui, cluster, is_controller):
     cluster.recover()
-    with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
-        for topic in admin.describe_topics():
-            if len(topic.partitions[0].replicas) == 1:  # Of other tests; the page warns of them.
-                admin.delete_topics([topic.name])
     page = ui.open()
-    expect(page.get_by_text("All 3 nodes are running")).to_be_visible()
+    expect(page.locator("[data-node] .role")).to_be_visible()
 
     def stop(route):
         """Stop the controller, or the two nodes without which it cannot change anything."""
@@ -678,8 +675,9 @@ def test_a_cluster_without_a_controller_is_not_well(ui, cluster, is_controller):
 
     page.route("**/api/cluster", stop)
     page.reload()
-    expect(page.get_by_text("no controller at present")).to_be_visible()
-    expect(page.get_by_text("All 3 nodes are running")).not_to_be_visible()
+    warning = "no controller at present" if is_controller else "no majority is left"
+    expect(page.locator(".health")).to_contain_text(warning)
+    expect(page.locator("[data-node] .role")).to_have_count(0)
 
 
 def test_a_controller_that_is_not_a_broker_is_enough(ui, cluster):
@@ -691,8 +689,8 @@ def test_a_controller_that_is_not_a_broker_is_enough(ui, cluster):
 
     page.route("**/api/cluster", answer)
     page.reload()
-    expect(page.get_by_text("All 3 nodes are running")).to_be_visible()
-    expect(page.get_by_text("no controller at present")).to_have_count(0)
+    expect(page.locator("[data-node].running")).to_have_count(3)
+    expect(page.get_by_text(re.compile("no controller|no majority"))).to_have_count(0)
 
 
 def test_groups_have_their_lag(ui):

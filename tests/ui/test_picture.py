@@ -20,6 +20,7 @@ pytestmark = [
 ]
 
 HTML = "<img src=x onerror=document.title='hacked'>"
+ODD_NAMES = (".", "..", "", "$", "a/b?c#d %2F", "긴" * 5000)
 REPLICAS = """(all) => all.map((each) => [
     Number(each.closest(".node").dataset.node),
     each.dataset.partition,
@@ -182,7 +183,7 @@ def test_a_rebalance_with_a_member_whose_client_id_is_html(page, cluster, admin)
     expect(page.get_by_role("heading", level=1)).to_have_text(HTML)
 
 
-def test_both_experiments(page, cluster, admin):
+def test_the_experiment_with_keys(page, cluster, admin):
     click(page, "Keys choose partitions")
     click(page, "Write alice, dave, carol")
     expect(page.locator(".replica .mark")).to_have_text(["a", "d", "c"] * 3)
@@ -190,15 +191,9 @@ def test_both_experiments(page, cluster, admin):
     assert re.fullmatch("orders-[0-9a-f]{6}", first)
     check_replicas(page, cluster, first)
 
-    click(page, "More members than partitions")
-    click(page, "Add a member")
-    click(page, "Add a member")
-    expect(page.locator(".idle")).to_contain_text("4 members, but only 3 partitions")
     group = page.locator(".consumer-group a").inner_text()
-    block_until(lambda: shows_group(page, admin, group, 4))
+    block_until(lambda: shows_group(page, admin, group, 1))
     page.reload()
-    click(page, "Stop a member")
-    block_until(lambda: shows_group(page, admin, group, 3))
     click(page, "End, and delete its topic")
     expect(page.locator(".topic h4 a")).to_have_text(["orders"] * 3)
     block_until(lambda: admin.list_topics() == ["orders"])
@@ -240,6 +235,47 @@ def test_replicas_that_are_out_of_sync_and_report_no_segments(page):
     page.route(re.compile(r"/api/picture\?"), answer)
     expect(page.locator(".replica.behind .duty")).to_have_text(["▲ out of sync"] * 6)
     expect(page.locator(".replica small")).to_have_text(["Offsets: 7"] * 3)
+
+
+def test_a_compacted_topic_has_cells_only_in_its_active_segment(page, admin):
+    for _ in range(3):
+        write(page, "carol")
+    leader = page.locator(".leader[data-partition=orders-2]")
+    expect(leader.locator(".cells > *")).to_have_count(3)
+    changes = [ConfigChange("cleanup.policy", "compact")]
+    admin.incremental_alter_configs({ConfigResource.topic("orders"): changes})
+    expect(leader.locator(".cells > *")).to_have_count(1)
+    expect(leader.locator(".solid")).to_have_count(1)
+
+
+@pytest.mark.long
+def test_the_form_starts_with_an_ordinary_topic(page, cluster):
+    for name in ("dlq.orders", "billing.dead"):
+        cluster.create_topic(name, 1)
+    expect(page.locator("form option")).to_have_count(3)
+    page.reload()
+    expect(page.locator("form select")).to_have_value("orders")
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["app-{env}", *(pytest.param(each, marks=pytest.mark.long) for each in ODD_NAMES)],
+    ids=lambda name: repr(name[:12]),
+)
+def test_a_group_of_any_name_has_a_page_with_working_buttons(page, ui, admin, name):
+    admin.alter_group_offsets(name, {TopicPartition("orders", 0): 0})
+    ui.go(page, "groups")
+    links = page.locator("td a")
+    block_until(lambda: (name or '""') in links.all_text_contents())
+    links.nth(links.all_text_contents().index(name or '""')).click()
+    expect(page.locator("td a", has_text="orders")).to_be_visible()
+    if name:  # Brokers keep no configs for the empty name.
+        page.get_by_role("link", name="Configs").click()
+        expect(page.locator(".configs tbody tr").first).to_be_visible()
+        page.go_back()
+    page.get_by_role("button", name="Delete").click()
+    page.get_by_role("dialog").get_by_role("button", name="Delete").click()
+    block_until(lambda: name not in [each.group_id for each in admin.list_groups()])
 
 
 def test_a_killed_leader(page, cluster, admin):

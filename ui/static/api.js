@@ -3,6 +3,8 @@
 /** Behind a proxy, the pages of several clusters share one storage. */
 const TOKEN = `minikafka.token:${location.pathname}`;
 const RECONNECT_MS = 1000;
+/** Stands for the group "" in the address of a view. In any other name, this character is encoded. */
+export const EMPTY_NAME = "$";
 
 /** The way to the server, and the address of a chapter. A page without an HTTP server replaces them. */
 export const server = {
@@ -65,10 +67,16 @@ export async function send(method, path, body) {
   return JSON.parse(await request(method, path, JSON.stringify(body ?? {})));
 }
 
+/** A browser would remove the names "." and ".." from a path. So these, and the empty name, become a parameter. */
+function withSafeName(path) {
+  const [, start, name, end, query] = path.match(/^(\/api\/(?:groups|queues|configs\/group)\/)(\.{0,2})(\/[^?]*)?(?:\?(.*))?$/) ?? [];
+  return start ? `${start}-${end ?? ""}?group=${name}&${query ?? ""}` : path;
+}
+
 async function request(method, path, body, signal) {
   const headers = { "X-Minikafka-Token": sessionStorage.getItem(TOKEN) ?? "" };
   if (body) headers["Content-Type"] = "application/json";
-  const response = await server.fetch(path, { method, headers, body, signal });
+  const response = await server.fetch(withSafeName(path), { method, headers, body, signal });
   const text = await response.text();
   if (!response.ok) throw new Error(JSON.parse(text).error);
   return text;
@@ -91,7 +99,7 @@ export function listen(findPath, handlers, onChange = () => {}) {
   const open = () => {
     close();
     if (document.hidden) return;
-    const url = new URL(findPath(), location.href);
+    const url = new URL(withSafeName(findPath()), location.href);
     url.searchParams.set("token", sessionStorage.getItem(TOKEN) ?? "");
     source = server.openStream(url);
     for (const [name, handler] of Object.entries(handlers)) {
@@ -117,5 +125,6 @@ export function listen(findPath, handlers, onChange = () => {}) {
 
 /** Return a path with encoded names: path`/api/topics/${name}`. */
 export function path(texts, ...names) {
-  return texts.reduce((start, text, index) => start + encodeURIComponent(names[index - 1]) + text);
+  const empty = texts[0].startsWith("#") ? EMPTY_NAME : "";
+  return texts.reduce((start, text, index) => start + (encodeURIComponent(names[index - 1]) || empty) + text);
 }

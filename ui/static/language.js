@@ -2,10 +2,12 @@
 
 import en from "./texts/en.js";
 import enCluster from "./texts/en.cluster.js";
+import enFlow from "./texts/en.flow.js";
 import ko from "./texts/ko.js";
 import koCluster from "./texts/ko.cluster.js";
+import koFlow from "./texts/ko.flow.js";
 
-const TEXTS = { en: { ...en, ...enCluster }, ko: { ...ko, ...koCluster } };
+const TEXTS = { en: { ...en, ...enCluster, ...enFlow }, ko: { ...ko, ...koCluster, ...koFlow } };
 const KEY = "minikafka.language";
 const UNITS = ["B", "kB", "MB", "GB", "TB"];
 const SPANS = [["days", 86_400], ["hours", 3600], ["minutes", 60]];

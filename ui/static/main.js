@@ -1,12 +1,13 @@
 // The frame of the page: its header, and the views by address.
 
-import { takeToken } from "./api.js";
+import { EMPTY_NAME, takeToken } from "./api.js";
 import { App } from "./app.js";
 import { h, render } from "./dom.js";
 import { chooseLanguage, currentLanguage, t } from "./language.js";
 import { sentence, state } from "./parts.js";
 import { chooseTheme, currentTheme } from "./theme.js";
 import { EventsView } from "./views/events.js";
+import { FlowView } from "./views/flow.js";
 import { GroupView, GroupsView } from "./views/groups.js";
 import { LiveView } from "./views/live.js";
 import { NodeView, OverviewView } from "./views/overview.js";
@@ -14,7 +15,7 @@ import { QueueView, QueuesView } from "./views/queues.js";
 import { TopicView } from "./views/topic.js";
 import { TopicsView } from "./views/topics.js";
 
-const SECTIONS = ["overview", "live", "topics", "groups", "queues", "events"];
+const SECTIONS = ["overview", "flow", "live", "topics", "groups", "queues", "events"];
 const LANGUAGES = { en: ["한국어", "ko"], ko: ["English", "en"] };
 
 const app = new App(redraw);
@@ -22,6 +23,7 @@ const app = new App(redraw);
 /** Return the view of an address such as #/topics/orders. */
 function viewAt(parts) {
   const [section = "overview", ...names] = parts;
+  if (section === "flow") return new FlowView(app);
   if (section === "live") return new LiveView(app, names);
   if (section === "topics") return names.length ? new TopicView(app, names) : new TopicsView(app);
   if (section === "groups") return names.length ? new GroupView(app, names) : new GroupsView(app);
@@ -32,7 +34,8 @@ function viewAt(parts) {
 }
 
 function addressParts() {
-  return location.hash.replace(/^#\/?|\?.*/g, "").split("/").filter(Boolean).map(decodeURIComponent);
+  const parts = location.hash.replace(/^#\/?|\?.*/g, "").split("/").filter(Boolean);
+  return parts.map((part) => (part === EMPTY_NAME ? "" : decodeURIComponent(part)));
 }
 
 function navigate() {

@@ -20,7 +20,7 @@ export function wrappable(text) {
 
 /** A link to the page of a topic, a group or a queue; `section` is "topics", "groups" or "queues". */
 export function nameLink(section, name, text = name) {
-  return h("a", { href: path`#/${section}/${name}` }, wrappable(text));
+  return h("a", { href: path`#/${section}/${name}` }, wrappable(text || '""'));
 }
 
 /** A state with a sign, so that it is readable without colour. */

@@ -6,12 +6,11 @@ import { t } from "../language.js";
 import { chapterLink, report } from "../parts.js";
 
 const PATH = "/api/experiment";
-/** The experiments, each with the chapter that explains more. */
-const CHAPTERS = { keys: 5, members: 7 };
+const CHAPTER = 5;
 /** Kafka's partitioner sends these keys to three different partitions out of three. */
 const KEYS = ["alice", "dave", "carol"];
 
-/** The buttons and the instructions of the experiments. */
+/** The buttons and the instructions of the experiment with keys. */
 export class Experiments {
   #app;
   #selection;
@@ -37,37 +36,22 @@ export class Experiments {
 
   render() {
     const current = this.#current.value;
-    return h("section", { key: "try", class: "try", "aria-busy": String(this.#pending > 0) },
-      h("div", { class: "buttons" },
-        h("h2", null, t("tryIt")),
-        Object.keys(CHAPTERS).map((kind) => h("button", {
-          "aria-pressed": String(kind === current?.kind),
-          onclick: () => this.#run(() => this.#start(kind)),
-        }, t(`try.${kind}`))),
-        this.#pending > 0 && h("small", { class: "quiet" }, t("try.busy"))),
-      current?.kind && this.#instructions(current));
-  }
-
-  #instructions({ kind, topic, members, max_members: maximum }) {
-    const partition = this.#selection.partitions.find((each) => each.topic === topic);
+    const partition = this.#selection.partitions.find((each) => each.topic === current?.topic);
     // Unlike `disabled`, `aria-disabled` lets a button keep the keyboard's focus.
     const button = (text, isEnabled, action) => (
       h("button", { "aria-disabled": isEnabled ? null : "true", onclick: () => isEnabled && this.#run(action) }, text)
     );
-    return [
-      h("p", null, t(`try.${kind}.text`), " ", chapterLink(CHAPTERS[kind])),
-      h("div", { class: "buttons" },
-        button(t("try.writeKeys", KEYS), partition, () => this.#writeKeys(partition)),
-        button(t("try.addMember"), members.length < maximum, () => send("POST", `${PATH}/members`)),
-        button(t("try.stopMember"), members.length > 0, () => send("DELETE", `${PATH}/members`)),
-        button(t("try.end"), true, () => send("DELETE", PATH))),
-    ];
+    return h("section", { key: "try", class: "try buttons", "aria-busy": String(this.#pending > 0) },
+      h("h2", null, t("tryIt")),
+      current?.kind
+        ? [button(t("try.writeKeys", KEYS), partition, () => this.#writeKeys(partition)), button(t("try.end"), true, () => send("DELETE", PATH))]
+        : button(t("try.keys"), true, () => this.#current.value?.kind || send("POST", `${PATH}/start/keys`)),
+      this.#pending > 0 && h("small", { class: "quiet" }, t("try.busy")),
+      h("a", { key: "flow", href: "#/flow" }, t("try.flow")));
   }
 
-  async #start(kind) {
-    if (kind !== this.#current.value?.kind) await send("POST", `${PATH}/start/${kind}`);
-    // A laptop has just enough room for the buttons and the picture.
-    document.querySelector(".try")?.scrollIntoView();
+  instructions() {
+    return Boolean(this.#current.value?.kind) && h("p", { key: "instructions", class: "instructions" }, t("try.keys.text"), " ", chapterLink(CHAPTER));
   }
 
   async #writeKeys(partition) {

@@ -17,6 +17,9 @@ import { countRows, legend, nodeBox } from "./replicas.js";
 import { Selection } from "./selection.js";
 import { drawWires, measureWires, partitionName } from "./wires.js";
 
+/** With more nodes than this, the picture leaves out details. */
+const ROOMY_NODES = 3;
+
 /** A part of a view, with the same methods; see `App`. */
 export class ClusterPicture {
   #app;
@@ -42,7 +45,7 @@ export class ClusterPicture {
       this.#changes.add("change.write", partitionName(topic, partition), offset, key);
       app.redraw();
       this.load();
-    });
+    }, app.redraw);
     this.#experiments = new Experiments(app, this.#selection, this.#producers);
     addEventListener("resize", this.#measure);
   }
@@ -61,12 +64,13 @@ export class ClusterPicture {
   render() {
     const { cluster } = this.#app;
     const { partitions } = this.#selection;
-    const style = { "--nodes": Math.max(cluster.nodes.length, 1), "--rows": countRows(partitions) };
+    const style = { "--nodes": Math.max(cluster.nodes.length, 1), "--rows": countRows(partitions), "--cuts": cluster.links?.length ?? 0 };
     queueMicrotask(this.#measure);
     return h("section", { key: "picture", "aria-label": t("cluster.picture") },
       canControl(cluster) && this.#experiments.render(),
       h("div", { class: "bar between" }, cluster.can_write && this.#producers.form(partitions), this.#selection.controls()),
-      h("figure", { class: "cluster" },
+      h("figure", { key: "figure", class: cluster.nodes.length > ROOMY_NODES ? "cluster crowded" : "cluster" },
+        this.#producers.waiting(cluster),
         this.#selection.notes(),
         h("div", { class: "pan" }, h("div", { class: "grid", style },
           this.#producers.render(partitions),
@@ -74,12 +78,13 @@ export class ClusterPicture {
           cluster.nodes.map((node) => nodeBox(node, partitions, this.#app)),
           consumers(this.#groups, partitions),
           drawWires(this.#wires))),
-        legend(cluster,
+        legend(cluster, partitions,
           [h("span", { class: "range" }, "0–3"), "offsets"],
           [keyMark("a"), "own"],
           [h("b", null, t("node", 1)), "node"],
           [h("span", { class: "badge role" }, t("controller")), "controller"],
           [h("span", { class: "lag late" }, t("cluster.lag", 2)), "lag"])),
+      canControl(cluster) && this.#experiments.instructions(),
       this.#changes.render(),
       h("p", { class: "quiet small" }, t(cluster.is_minikafka === false ? "cluster.noSegments" : "cluster.retention")));
   }
@@ -87,7 +92,7 @@ export class ClusterPicture {
   /** Draw the arrows again if their boxes have moved. Arrows take no room, so this ends after one round. */
   #measure = () => {
     const grid = document.querySelector(".cluster .grid");
-    const wires = grid ? measureWires(grid) : [];
+    const wires = grid ? measureWires(grid, this.#app.cluster.links ?? []) : [];
     if (JSON.stringify(wires) === JSON.stringify(this.#wires)) return;
     this.#wires = wires;
     this.#app.redraw();

@@ -5,11 +5,13 @@
 import { path, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { report, select, wrappable } from "../parts.js";
+import { report, select, state, wrappable } from "../parts.js";
+import { obstacleIn } from "../views/nodes.js";
 import { partitionName } from "./wires.js";
 
 const MAX_RECORDS = 1000;
 const MAX_KEYS = 6;
+const LATE_MS = 1000;
 const COLOURS = 6;
 
 /** The acknowledged records of this page, oldest first. They stay while the reader visits other views. */
@@ -34,7 +36,10 @@ function colourOf(key) {
 /** The producers of the partitions in the picture. `onWrite` gets each acknowledged record. */
 export class Producers {
   #onWrite;
+  #redraw;
   #pending = 0;
+  /** The pending writes that take unusually long. */
+  #late = new Set();
   /** The topic in the form. It stays when other topics appear, so that no record goes astray. */
   #topic = null;
   /** The end offset of each partition at the last update. */
@@ -42,7 +47,8 @@ export class Producers {
   /** The partitions to which other producers have written since this view was opened. */
   #foreign = new Set();
 
-  constructor(onWrite) {
+  constructor(onWrite, redraw) {
+    this.#redraw = redraw;
     this.#onWrite = onWrite;
   }
 
@@ -50,13 +56,25 @@ export class Producers {
   async write({ topic, topic_id: topicId }, key, value) {
     const body = { key: key ? { text: key } : null, value: { text: value } };
     this.#pending += 1;
+    const timer = setTimeout(() => {
+      this.#late.add(body);
+      this.#redraw();
+    }, LATE_MS);
     const place = await report(send("POST", path`/api/topics/${topic}/messages`, body));
+    clearTimeout(timer);
+    if (this.#late.delete(body)) this.#redraw();
     this.#pending -= 1;
     if (!place) return false;
     if (!colours.has(key)) colours.set(key, colours.size % COLOURS);
     if (written.push({ topic, topicId, key, ...place }) > MAX_RECORDS) written.shift();
     this.#onWrite(written.at(-1));
     return true;
+  }
+
+  /** Say what the late writes wait for. */
+  waiting(cluster) {
+    return h("div", { class: "late-writes", role: "status" },
+      this.#late.size > 0 && state("warning", `${t("cluster.writeWaits", this.#late.size)} ${obstacleIn(cluster)}`));
   }
 
   /** Look for new offsets of other producers. While a write is pending, a new offset may be the page's own. */

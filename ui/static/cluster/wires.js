@@ -7,14 +7,16 @@ import { svg } from "../dom.js";
 
 /** In pixels: the distance from the followers, the width of the bend beside a leader, and the arrowhead. */
 const [CLEARANCE, BEND, HEAD] = [6, 38, 7];
+/** The distance between two cut links, as in cluster.css. */
+const LANE = 12;
 
 /** Return Kafka's name of a partition. It contains no space. */
 export function partitionName(topic, index) {
   return `${topic}-${index}`;
 }
 
-/** Return the arrows for the boxes in an element, each as { kind, partition, colour, line, end }. */
-export function measureWires(grid) {
+/** Return the arrows for the boxes in an element, and its cut links, each as { kind, partition, colour, line, end }. */
+export function measureWires(grid, links) {
   const origin = grid.getBoundingClientRect();
   const boxOf = (element) => {
     const { x, y, width, height } = element.getBoundingClientRect();
@@ -23,8 +25,13 @@ export function measureWires(grid) {
   };
   const all = (selector) => [...grid.querySelectorAll(selector)];
   const nodes = all(".node").map(boxOf);
-  const leaders = new Map(all(".replica.leader").map((each) => [each.dataset.partition, boxOf(each)]));
-  return Object.entries({ writes: toLeader, reads: fromLeader }).flatMap(([kind, route]) => (
+  // An arrow ends only at a replica that serves it.
+  const replicas = (selector) => new Map(all(selector).map((each) => [each.dataset.partition, boxOf(each)]));
+  const kinds = [
+    ["writes", toLeader, replicas(".replica.leader")],
+    ["reads", fromLeader, replicas(".replica:is(.leader, .stalled, .readonly)")],
+  ];
+  const arrows = kinds.flatMap(([kind, route, leaders]) => (
     all(`[data-${kind}]`).flatMap((client) => (
       client.dataset[kind].split(" ").filter((name) => leaders.has(name)).map((partition) => ({
         kind,
@@ -34,6 +41,16 @@ export function measureWires(grid) {
       }))
     ))
   ));
+  const cuts = links.map((pair) => pair.map((id) => grid.querySelector(`[data-node="${id}"]`)))
+    .filter((pair) => pair.every(Boolean)).map((pair, lane) => cutLink(...pair.map(boxOf), lane));
+  return [...arrows, ...cuts];
+}
+
+/** A line below two nodes, in a lane of its own. Its `end` is the place of the cross. */
+function cutLink(one, other, lane) {
+  const [from, to] = [one, other].map(({ left, right }) => (left + right) / 2 + (lane % 5 - 2) * LANE);
+  const y = one.bottom + (lane + 1) * LANE;
+  return { kind: "cut", line: `M${from},${one.bottom} V${y} H${to} V${other.bottom}`, end: [(from + to) / 2, y] };
 }
 
 function toLeader(producer, leader, [first]) {
@@ -63,6 +80,6 @@ export function drawWires(wires) {
   return svg("svg", { key: "wires", class: "wires", "aria-hidden": "true" }, wires.map(({ kind, partition, colour, line, end }) => (
     svg("g", { class: `wire-${kind}`, style: { "--key": colour }, "data-partition": partition },
       svg("path", { class: "line", d: line }),
-      svg("path", { d: `M${end} m-1,-4.5 l${HEAD + 1},4.5 l${-HEAD - 1},4.5 z` }))
+      kind === "cut" ? svg("path", { class: "cross", d: `M${end} m-5,-5 l10,10 m0,-10 l-10,10` }) : svg("path", { d: `M${end} m-1,-4.5 l${HEAD + 1},4.5 l${-HEAD - 1},4.5 z` }))
   )));
 }

@@ -60,7 +60,7 @@ export function picture(state, layout, controls) {
     svg("svg", { width, height, role: "img", "aria-label": summary(state) },
       rows.map((each, index) => each.node !== undefined && svg("rect", {
         key: `band-${each.key}`,
-        class: `band ${each.isLeader ? "leads" : ""}`,
+        class: `band ${each.isLeader ? "leads" : ""} ${state.lacksMajority ? "stalled" : ""}`,
         x: 0.5,
         y: index * rowHeight + 4.5,
         width: width - 1,
@@ -173,13 +173,13 @@ function watermark(x, offset, bottom, { width, isNarrow, rowHeight, caption, hal
     }, text));
 }
 
-function label({ key, node, isLeader, isDown }, { isr, leader, links }) {
+function label({ key, node, isLeader, isDown }, { isr, leader, links, lacksMajority }) {
   if (node === undefined) {
     return h("div", { class: "label" }, h("strong", null, t(key)), h("small", null, t(`${key}Role`)));
   }
   const isCutOff = links.some((link) => link.includes(node) && link.includes(leader));
   const [kind, role] = isDown ? ["error", "stopped"]
-    : isLeader ? ["ok", "leader"]
+    : isLeader ? [lacksMajority ? "warning" : "ok", "leader"]
     : !isr.includes(node) ? ["warning", "notInSync"]
     : isCutOff ? ["warning", "cutOff"]
     : ["ok", "inSync"];

@@ -22,6 +22,11 @@ export default {
   "cluster.follower": "follower",
   "cluster.behind": "out of sync",
   "cluster.offline": "offline",
+  "cluster.stalled": "writes wait",
+  "cluster.readonly": "reads only",
+  "cluster.refusing": "not serving",
+  "cluster.cutFrom": (nodes) => `✕ cut from ${nodes.join(", ")}`,
+  "cluster.writeWaits": (records) => (records === 1 ? "Your record waits." : `Your ${records} records wait.`),
   "cluster.empty": (next) => (next ? `next: ${format(next)}` : "empty"),
   "cluster.start": (offset) => `readable from offset ${format(offset)}`,
   "cluster.moreSegments": (more) => count(more, "more segment"),
@@ -53,6 +58,10 @@ export default {
   "legend.follower": "keeps a copy, in sync",
   "legend.behind": "its copy may lack records",
   "legend.offline": "its node does not respond",
+  "legend.stalled": "a leader that waits for other nodes",
+  "legend.readonly": "a leader with too few replicas in sync",
+  "legend.refusing": "the last leader; it takes no requests",
+  "legend.compacted": "compaction may have removed records",
   "legend.segment": "segment: a file, with its offsets",
   "legend.active": "active segment: gets new records",
   "legend.own": "a record from this page, by key",
@@ -75,13 +84,8 @@ export default {
     "Write the same keys several times, and then one of your own. The producer hashes the key, so a key always goes to "
     + "the same partition, where its records stay in order. Here, a segment is full after about four records. From a "
     + "partition's fourth segment on, retention deletes the oldest, but it is checked only every few minutes.",
-  "try.members": "More members than partitions",
-  "try.members.text":
-    "Add members until there are four. A group gives each partition to one member, so the fourth is idle. Stop a "
-    + "member, and the idle one gets a partition. Then stop them all, write records, and watch the lag grow.",
+  "try.flow": "Watch a group drain a burst: Flow →",
   "try.writeKeys": (keys) => `Write ${keys.join(", ")}`,
-  "try.addMember": "Add a member",
-  "try.stopMember": "Stop a member",
   "try.end": "End, and delete its topic",
   "try.busy": "Working …",
 };

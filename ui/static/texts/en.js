@@ -21,7 +21,7 @@ export default {
   sections: "Sections",
   skip: "Skip to the content",
   overview: "Overview",
-  live: "Live picture",
+  live: "Replication",
   topics: "Topics",
   groups: "Groups",
   events: "Events",
@@ -62,10 +62,6 @@ export default {
   ofInternalTopics: (partitions) => `${format(partitions)} in internal topics`,
   controller: "Controller",
   controllerMeaning: "It manages the cluster, and decides which node leads which partition.",
-  overviewLead: (nodeCount) => (
-    "This cluster stores records, for example orders or measurements. Programs write them (producers) and read them "
-    + `(consumers).${nodeCount > 1 ? " Several nodes have copies of the records: if one fails, the others continue." : ""}`
-  ),
   "state.running": "running",
   "state.paused": "frozen",
   "state.unavailable": "unavailable",
@@ -78,6 +74,15 @@ export default {
     `node ${id} has no vote in controller elections, because its data directory is new; it can vote once it has caught up and all nodes run version 0.3.0 or later`,
   noController:
     "no controller at present: until a majority of the voters elects one, topics cannot change and partitions get no new leader",
+  noMajorityLeft: "no majority is left: there is no controller, and the partitions cannot be written or read until more than half of the voters run and reach each other",
+  lacksMajority: "No majority of the nodes is left. Without one, a leader stops serving within seconds, and no other can be elected.",
+  "wait.majority": "No majority of the nodes is left. Writes wait until more than half of them run and reach each other.",
+  "wait.nodes": (ids) => (
+    `${capital(nodes(ids))} ${ids.length === 1 ? "does" : "do"} not respond. A write needs a leader, and enough replicas in sync.`
+  ),
+  "wait.link": (from, to) => `Nodes ${from} and ${to} cannot reach each other. A write needs a leader, and enough replicas in sync.`,
+  "wait.replicas": "A write is acknowledged when the leader and all replicas in sync have stored it.",
+  internalProblems: (problems) => `${count(problems, "warning")} about internal topics`,
   linkIsCut: (from, to) => `nodes ${from} and ${to} cannot reach each other`,
   addNode: "Add a node",
   addingNode: "Starting …",
@@ -87,11 +92,6 @@ export default {
   cut: (size) => `Only the beginning is shown. The full size is ${size}.`,
   recordIsCut: "truncated",
   moreHeaders: (more) => `${count(more, "more header")} not shown`,
-  allWell: (nodeCount) => (
-    nodeCount === 1
-      ? "The node is running, and every partition has a leader."
-      : `All ${nodeCount} nodes are running, and all replicas are in sync.`
-  ),
   clusterLine: (address, id) => `Connected to ${address} · cluster id ${id}`,
   readOnly: "read-only: to make changes, open the URL that the command has printed",
   liveInvitation: "See how records survive",
@@ -101,7 +101,7 @@ export default {
   ),
   singleInvitation: "See how a record is stored",
   singleInvitationText: "Follow a record from the producer to the disk, and on to the consumers, step by step.",
-  liveOpen: "Open the live picture",
+  liveOpen: "Watch the replication",
 
   // Configs
   configs: "Configs",
@@ -129,7 +129,7 @@ export default {
   offset: "Offset",
   offsets: "Offsets",
   segments: "Segments",
-  watch: "Live picture",
+  watch: "Replication",
   deleteQuestion: (name) => `Delete the topic ${name} with all its records? This cannot be undone.`,
 
   // Records

@@ -21,6 +21,11 @@ export default {
   "cluster.follower": "팔로워",
   "cluster.behind": "동기화 안 됨",
   "cluster.offline": "오프라인",
+  "cluster.stalled": "쓰기 대기",
+  "cluster.readonly": "읽기만 가능",
+  "cluster.refusing": "처리 불가",
+  "cluster.cutFrom": (nodes) => `✕ 연결 끊김: ${nodes.join(", ")}`,
+  "cluster.writeWaits": (records) => `레코드 ${records}개가 기다리고 있습니다.`,
   "cluster.empty": (next) => (next ? `다음: ${format(next)}` : "비어 있음"),
   "cluster.start": (offset) => `오프셋 ${format(offset)}부터 읽을 수 있음`,
   "cluster.moreSegments": (more) => `세그먼트 ${format(more)}개 생략`,
@@ -52,6 +57,10 @@ export default {
   "legend.follower": "동기화된 사본을 보관",
   "legend.behind": "레코드가 빠져 있을 수 있음",
   "legend.offline": "노드가 응답하지 않음",
+  "legend.stalled": "다른 노드를 기다리는 리더",
+  "legend.readonly": "동기화된 복제본이 모자란 리더",
+  "legend.refusing": "마지막 리더. 요청을 처리하지 않음",
+  "legend.compacted": "컴팩션으로 레코드가 지워졌을 수 있음",
   "legend.segment": "세그먼트: 파일 하나와 그 오프셋 범위",
   "legend.active": "활성 세그먼트: 새 레코드가 추가됨",
   "legend.own": "이 페이지에서 쓴 레코드(키의 첫 글자)",
@@ -74,13 +83,8 @@ export default {
     "같은 키를 여러 번 쓰고, 원하는 키도 직접 써 보세요. 프로듀서가 키의 해시로 파티션을 고르므로 같은 키는 항상 같은 파티션에 "
     + "순서대로 저장됩니다. 이 토픽의 세그먼트는 레코드 네 개 정도면 가득 찹니다. 파티션에 네 번째 세그먼트가 생기면 보존 정책이 "
     + "가장 오래된 것을 삭제하는데, 검사는 몇 분에 한 번만 합니다.",
-  "try.members": "파티션보다 멤버가 많으면",
-  "try.members.text":
-    "멤버가 네 개가 될 때까지 추가해 보세요. 그룹은 각 파티션을 한 멤버에게만 할당하므로 네 번째 멤버는 유휴 상태가 됩니다. "
-    + "멤버 하나를 중지하면 유휴 멤버가 파티션을 받습니다. 그다음 모두 중지하고 레코드를 써서 랙이 늘어나는 것을 확인하세요.",
+  "try.flow": "그룹이 몰린 요청을 처리하는 모습: 흐름 →",
   "try.writeKeys": (keys) => `${keys.join(", ")} 쓰기`,
-  "try.addMember": "멤버 추가",
-  "try.stopMember": "멤버 중지",
   "try.end": "끝내고 실험 토픽 삭제",
   "try.busy": "처리 중 …",
 };

@@ -20,7 +20,7 @@ export default {
   sections: "메뉴",
   skip: "본문으로 건너뛰기",
   overview: "개요",
-  live: "실시간 그림",
+  live: "복제",
   topics: "토픽",
   groups: "그룹",
   events: "이벤트",
@@ -61,10 +61,6 @@ export default {
   ofInternalTopics: (partitions) => `내부 토픽의 ${format(partitions)}개 포함`,
   controller: "컨트롤러",
   controllerMeaning: "클러스터를 관리하고, 어느 노드가 어느 파티션의 리더가 될지 결정합니다.",
-  overviewLead: (nodeCount) => (
-    "이 클러스터는 주문이나 측정값 같은 레코드를 저장합니다. 프로그램이 레코드를 쓰고(프로듀서) 읽습니다(컨슈머)."
-    + `${nodeCount > 1 ? " 여러 노드에 레코드의 사본이 있어서, 한 노드에 장애가 발생해도 나머지 노드가 계속 일합니다." : ""}`
-  ),
   "state.running": "실행 중",
   "state.paused": "동결됨",
   "state.unavailable": "응답 없음",
@@ -76,6 +72,15 @@ export default {
   missingVote: (id) =>
     `노드 ${id}: 데이터 디렉터리가 새것이어서 컨트롤러 선거의 투표권이 없습니다. 메타데이터를 따라잡고 모든 노드가 0.3.0 이상으로 실행되면 투표권을 되찾습니다`,
   noController: "현재 컨트롤러가 없습니다. 투표자의 과반수가 컨트롤러를 선출할 때까지 토픽을 바꾸거나 새 리더를 선출할 수 없습니다",
+  noMajorityLeft: "과반수가 남아 있지 않습니다. 투표자의 절반 넘게 실행되어 서로 통신할 때까지 컨트롤러가 없고, 파티션을 쓰거나 읽을 수 없습니다",
+  lacksMajority: "노드의 과반수가 남아 있지 않습니다. 이 상태에서는 리더가 몇 초 안에 요청 처리를 멈추고, 새 리더도 선출할 수 없습니다.",
+  "wait.majority": "노드의 과반수가 남아 있지 않습니다. 절반 넘는 노드가 실행되어 서로 통신할 때까지 쓰기가 기다립니다.",
+  "wait.nodes": (ids) => `노드 ${subject(ids.join(", "))} 응답하지 않습니다. 쓰기에는 리더와 충분한 수의 동기화된 복제본이 필요합니다.`,
+  "wait.link": (from, to) => (
+    `노드 ${withParticle(from, "과/와")} ${subject(to)} 서로 통신하지 못합니다. 쓰기에는 리더와 충분한 수의 동기화된 복제본이 필요합니다.`
+  ),
+  "wait.replicas": "리더와 동기화된 복제본이 모두 저장해야 쓰기가 확인 응답을 받습니다.",
+  internalProblems: (problems) => `내부 토픽에 대한 경고 ${problems}개`,
   linkIsCut: (from, to) => `노드 ${withParticle(from, "과/와")} ${subject(to)} 서로 통신하지 못합니다`,
   addNode: "노드 추가",
   addingNode: "시작하는 중 …",
@@ -85,11 +90,6 @@ export default {
   cut: (size) => `앞부분만 표시했습니다. 전체 크기는 ${size}입니다.`,
   recordIsCut: "일부만 표시",
   moreHeaders: (more) => `나머지 헤더 ${format(more)}개는 표시하지 않았습니다`,
-  allWell: (nodeCount) => (
-    nodeCount === 1
-      ? "노드가 실행 중이며, 모든 파티션에 리더가 있습니다."
-      : `노드 ${nodeCount}개가 모두 실행 중이며, 모든 복제본이 동기화되어 있습니다.`
-  ),
   clusterLine: (address, id) => `연결된 주소 ${address} · 클러스터 ID ${id}`,
   readOnly: "읽기 전용: 변경하려면 명령이 출력한 URL로 여세요",
   liveInvitation: "레코드가 유실되지 않는 이유",
@@ -99,7 +99,7 @@ export default {
   ),
   singleInvitation: "레코드가 저장되는 과정",
   singleInvitationText: "레코드가 프로듀서에서 디스크를 거쳐 컨슈머까지 가는 과정을 한 단계씩 따라가 보세요.",
-  liveOpen: "실시간 그림 열기",
+  liveOpen: "복제 과정 보기",
 
   // Configs
   configs: "설정",
@@ -127,7 +127,7 @@ export default {
   offset: "오프셋",
   offsets: "오프셋",
   segments: "세그먼트",
-  watch: "실시간 그림",
+  watch: "복제",
   deleteQuestion: (name) => `토픽 ${name}의 모든 레코드가 함께 삭제되며, 되돌릴 수 없습니다. 삭제할까요?`,
 
   // Records

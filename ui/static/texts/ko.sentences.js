@@ -219,6 +219,10 @@ export default {
     "파티션 {2}의 오프셋 {1}에 있는 데드 레터를 다시 보낼 수 없습니다: {3}",
   "node {} did not start: its log lines in the terminal show the reason":
     "노드 {1}이/가 시작되지 않았습니다. 터미널에 출력된 로그에서 원인을 확인하세요",
+  "the cluster has not acknowledged the record: {error}":
+    "클러스터가 레코드의 확인 응답을 보내지 않았습니다. 레코드가 저장되었는지는 알 수 없습니다",
+  "the topic of the flow was deleted": "흐름의 토픽이 삭제되었습니다",
+  "the flow was ended, but its topic is not deleted yet": "흐름을 끝냈지만 토픽은 아직 삭제되지 않았습니다",
   "no broker answers: {error}": "응답하는 브로커가 없습니다: {1}",
   "partitions without a leader: {} ({})": "리더가 없는 파티션 {1}개({2})",
   "partitions with replicas that are not in sync: {} ({})": "동기화되지 않은 복제본이 있는 파티션 {1}개({2})",

@@ -9,7 +9,7 @@ import { Layout, picture } from "../live/picture.js";
 import { Player } from "../live/player.js";
 import { Readers } from "../live/readers.js";
 import { report, select, sentence, state as sign } from "../parts.js";
-import { allLinks, canControl, countVoters, nodeActions } from "./nodes.js";
+import { allLinks, canControl, countVoters, hasMajority, nodeActions } from "./nodes.js";
 
 const SPEEDS = { slow: 2500, normal: 900, fast: 120 };
 /** Steps that change more than the place of a record need more time to read. */
@@ -159,13 +159,16 @@ export class LiveView {
   #stage(step) {
     const isEarly = (offset) => this.#ledger.hasEarly({ from: offset, to: offset + 1 });
     const isOwn = (offset) => this.#ledger.isOwn(offset, step.state);
+    // This is about the present, so a paused picture of an earlier step does not show it.
+    const lacksMajority = Boolean(this.#app.cluster) && !this.#isPaused && !hasMajority(this.#app.cluster);
     return [
       h("div", { class: "sentence" },
         h("p", { "aria-live": this.#speed === "fast" ? "off" : "polite" },
           this.#describe(step)),
-        h("small", { class: "quiet" }, this.#remarks(step).join(" · "))),
+        h("small", { class: "quiet" }, this.#remarks(step).join(" · ")),
+        h("div", { role: "status" }, lacksMajority && sign("warning", t("lacksMajority")))),
       this.#width > 0
-        && picture({ ...step.state, isEarly, isOwn }, new Layout(this.#width, this.#rem, this.#canKill),
+        && picture({ ...step.state, isEarly, isOwn, lacksMajority }, new Layout(this.#width, this.#rem, this.#canKill),
           (node) => this.#nodeControls(node)),
       this.#controls(),
       this.#ledger.render(step.state),

@@ -82,11 +82,36 @@ export async function changeNode(node, action, app, onChange = () => {}) {
   await app.reload();
 }
 
+/** Whether two nodes run, and the link between them is not cut. A node that is not among the nodes counts as running. */
+export function canReach({ nodes, links = [] }, one, other) {
+  const pair = [one, other];
+  return !nodes.some(({ id, state: found }) => pair.includes(id) && found !== "running")
+    && !links.some(([from, to]) => pair.includes(from) && pair.includes(to));
+}
+
+/** Whether a node reaches a majority of the voters, counting itself. Only such a node can be the controller. */
+function reachesMajority(cluster, id) {
+  const { voters, missing_votes: missing = [] } = cluster;
+  return voters.filter((each) => !missing.includes(each) && canReach(cluster, id, each)).length > voters.length / 2;
+}
+
+/** Whether the voters could elect a controller. Without one, leaders stop serving after a few seconds. */
+export function hasMajority(cluster) {
+  return !cluster.voters.length || cluster.voters.some((id) => reachesMajority(cluster, id));
+}
+
 /** Whether a controller runs. One that is not a broker is not among the nodes. */
 export function hasController(cluster) {
-  const { nodes, controller_id: controller } = cluster;
-  return controller !== null && countVoters(cluster).areEnough
-    && !nodes.some(({ id, state: found }) => id === controller && found !== "running");
+  const { controller_id: id, voters } = cluster;
+  return id !== null && canReach(cluster, id, id) && (!voters.length || reachesMajority(cluster, id));
+}
+
+/** Return a sentence about what a write waits for. */
+export function obstacleIn(cluster) {
+  const down = cluster.nodes.filter((each) => each.state !== "running").map((each) => each.id);
+  if (!hasMajority(cluster)) return t("wait.majority");
+  if (down.length) return t("wait.nodes", down);
+  return cluster.links?.length ? t("wait.link", ...cluster.links[0]) : t("wait.replicas");
 }
 
 /** Return a badge if the node is the controller. */

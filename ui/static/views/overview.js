@@ -8,7 +8,7 @@ import { h } from "../dom.js";
 import { number, t } from "../language.js";
 import { facts, report, sentence, state } from "../parts.js";
 import { configTable } from "./configs.js";
-import { allLinks, canControl, controllerBadge, hasController, nodeState } from "./nodes.js";
+import { allLinks, canControl, controllerBadge, hasController, hasMajority, nodeState } from "./nodes.js";
 import { queueLink, queueWarnings } from "./queues.js";
 
 const MAX_QUEUE_WARNINGS = 5;
@@ -51,17 +51,17 @@ export class OverviewView {
 
   render() {
     const { cluster } = this.#app;
-    if (!cluster) return [h("h1", null, t("overview")), h("p", { class: "quiet" }, t("loading"))];
+    if (!cluster) return [h("h1", { class: "unseen" }, t("overview")), h("p", { class: "quiet" }, t("loading"))];
     const problems = problemsOf(cluster);
+    const warnings = [...problems, ...this.#queueProblems(cluster.problems.length + problems.length > 0)];
+    const internal = cluster.internal_problems;
     const isSingle = cluster.nodes.length === 1;
     return [
-      h("h1", null, t("overview")),
-      h("p", { class: "lead" }, t("overviewLead", cluster.nodes.length)),
+      h("h1", { class: "unseen" }, t("overview")),
       h("section", { class: "health" },
-        problems.length
-          ? problems.map((each) => h("p", null, state("warning", each)))
-          : h("p", null, state("ok", t("allWell", cluster.nodes.length))),
-        this.#queueProblems(problems.length > 0).map((each) => h("p", null, state("warning", each)))),
+        warnings.map((each) => h("p", null, state("warning", each))),
+        internal.length > 0 && h("details", { key: "internal" }, h("summary", null, t("internalProblems", internal.length)),
+          internal.map((each) => h("p", null, state("warning", sentence(each)))))),
       this.#picture.render(),
       canControl(cluster) && h("section", { key: "nodes", class: "bar between" },
         allLinks(this.#app),
@@ -135,7 +135,7 @@ export class NodeView {
         h("figure", { class: "cluster of-node" },
           this.#selection.notes(),
           topicsOf(node, this.#selection.partitions, cluster),
-          legend(cluster))),
+          legend(cluster, this.#selection.partitions))),
       h("h2", null, t("configs")),
       this.#rows !== undefined && this.#configs(this.#rows),
     ];
@@ -149,10 +149,10 @@ function withInternal(total, internal) {
 
 /** The problems that the brokers report, and those that the reader has caused, which they notice later. */
 function problemsOf(cluster) {
-  const { problems, nodes, links = [] } = cluster;
+  const { ordinary_problems: problems, nodes, links = [] } = cluster;
   const silent = nodes.filter(({ state: found }) => found !== "running");
   return [
-    cluster.is_reachable && !hasController(cluster) && t("noController"),
+    cluster.is_reachable && !hasController(cluster) && t(hasMajority(cluster) ? "noController" : "noMajorityLeft"),
     ...silent.map(({ id, state: found }) => t("nodeIs", id, t(`state.${found}`))),
     ...(cluster.missing_votes ?? []).map((id) => t("missingVote", id)),
     ...problems.map(sentence),
