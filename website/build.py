@@ -46,7 +46,7 @@ FRONT: Final = {
     "tutorials/ko/interview_questions.md": "tutorials/ko/interview_questions.md",
 }
 """Files with a page of another name."""
-COPIED: Final = (".md", ".png", ".svg", ".css")
+COPIED: Final = (".md", ".gif", ".png", ".svg", ".css")
 """The kinds of files in docs/ that are on the site."""
 
 LINK: Final = re.compile(r"(!?)\[((?:[^\[\]]|\[[^\]]*\])*)\]\(([^)\s]+)\)")

@@ -1,4 +1,4 @@
-"""The scenes of the documentation site: real nodes and workers, in the visitor's browser.
+"""The scenes of the documentation site: real nodes and clients, in the visitor's browser.
 
     page                                  web worker, with Pyodide
     the views of ui/static ──messages──>  server ──> ui/reading, ui/live, ... ──> nodes
@@ -9,7 +9,6 @@ pack        compiles the Python files for Pyodide, during the build
 stand_ins   what Pyodide lacks
 server      answers the requests of the page, as the server of the web UI does
 simulation  three nodes whose time passes in slices, and the faults that the visitor causes
-workers     a queue with workers that the visitor adds and kills
 exercise    the checker of chapters 9 and 10, for the editor in static/exercise
 static/     the page, the web worker, and the views that the web UI does not have
 

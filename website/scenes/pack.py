@@ -33,11 +33,11 @@ def try_scenes() -> None:
     import_module(".stand_ins", __package__)
     server = import_module(".server", __package__).Server()
     server.request(1, "POST", "/api/scene/partition")
-    server.request(2, "POST", "/api/scene/workers")
+    server.request(2, "POST", "/api/scene/flow")
     replies = server.advance(TRIAL_S)
     server.request(3, "GET", "/api/cluster")
     server.request(4, "GET", "/api/topics/orders/messages")
-    server.request(5, "POST", "/api/jobs")
+    server.request(5, "POST", "/api/flow/second")
     replies += server.advance(1)
     if replies.count('"status": 200') != 5:
         raise RuntimeError(f"the scenes do not start: {replies}")

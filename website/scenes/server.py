@@ -1,13 +1,9 @@
 """Answers the requests of a scene's page, with the code behind the server of the web UI.
 
 The page sends messages instead of HTTP requests. The paths are those of `ui/server.py`, as far as
-the scenes need them, and these:
+the scenes need them, and this one:
 
-    POST /api/scene/KIND            prepare the cluster for a `partition` or for `workers`
-    GET  /api/workers               the states of the queue, as events `state`
-    POST /api/workers               add a worker
-    POST /api/workers/N/kill        kill one
-    POST /api/jobs                  write a burst of jobs
+    POST /api/scene/KIND            prepare the cluster for a `partition` or for the `flow`
 
 A reply is {"id", "status", "text"}. Before it, a stream has a reply {"id", "event", "text"} for
 each of its values. `text` is JSON.
@@ -24,11 +20,11 @@ from urllib.parse import parse_qsl, urlsplit
 from ...client.admin import AdminClient, NewTopic
 from ...client.errors import KafkaError
 from ...ui.changing import ClusterChanger
+from ...ui.flow.control import FlowControl
 from ...ui.live import LiveReader
 from ...ui.reading import ClusterReader, Fields
 from ...ui.records import RecordReader, parse_query
 from .simulation import NODE_IDS, SimulatedNodes, Simulation
-from .workers import Workers
 
 TOPIC: Final = "orders"
 FIRST_RECORDS: Final = 3
@@ -45,7 +41,7 @@ class Server:
         self._records = RecordReader(reader)
         self._changer = ClusterChanger(reader)
         self._live = LiveReader(reader)
-        self._workers = Workers(simulation, reader)
+        self._flow = FlowControl(reader, self._changer, is_allowed=True)
         self._requests: dict[int, asyncio.Task[None]] = {}
         self._replies: list[Fields] = []
 
@@ -96,8 +92,6 @@ class Server:
                 return "state", self._live.movements(name, int(index))
             case ["GET", "events"]:
                 return "events", self._live.events()
-            case ["GET", "workers"]:
-                return "state", self._workers.states()
             case _:
                 return None
 
@@ -108,6 +102,10 @@ class Server:
                 await self._nodes.add_states(found)
                 self._reader.note_cut_links(found["links"])
                 return found | {"can_write": True}
+            case ["flow"]:
+                return self._flow.describe()
+            case ["groups", group_id]:
+                return await self._reader.describe_group(group_id)
             case ["topics", name]:
                 return await self._reader.describe_topic(name)
             case ["topics", name, "messages"]:
@@ -120,21 +118,17 @@ class Server:
             case ["scene", "partition"]:
                 await self.simulation.ready()
                 await self._prepare_partition()
-            case ["scene", "workers"]:
+            case ["scene", "flow"]:
                 await self.simulation.ready()
-                await self._workers.prepare()
+                await self._flow.change("start", {})
             case ["topics", name, "messages"]:
                 return await self._changer.produce(name, body)
             case ["nodes", node_id, "kill" | "pause" | "resume" | "start" as action]:
                 self.simulation.change_node(int(node_id), action)
             case ["links"]:
                 self.simulation.change_link(body["from"], body["to"], is_cut=body["is_cut"])
-            case ["workers"]:
-                self._workers.add()
-            case ["workers", number, "kill"]:
-                self._workers.kill(int(number))
-            case ["jobs"]:
-                await self._workers.send_burst()
+            case ["flow", action]:
+                return await self._flow.change(action, body)
             case _:
                 raise _unknown(path)
         return {}

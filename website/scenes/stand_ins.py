@@ -17,10 +17,6 @@ ALL_BITS = 0xFFFFFFFF
 DESCRIPTORS = 1 << 16
 
 
-def _clock_gettime(clock: int) -> float:
-    return asyncio.get_running_loop().time()
-
-
 def _remainder(byte: int) -> int:
     for _ in range(8):
         byte = byte >> 1 ^ CASTAGNOLI * (byte & 1)
@@ -53,7 +49,6 @@ def _add_module(name: str, **content: object) -> None:
 _add_module("crc32c", crc32c=_crc32c)
 _add_module("resource", RLIMIT_NOFILE=0, RLIM_INFINITY=-1, getrlimit=_getrlimit)
 time.thread_time = time.process_time
-time.__dict__.update(clock_gettime=_clock_gettime)  # The clock of a `Worker`.
 os.__dict__.update(preadv=None)  # Only its name is looked up: the simulated disk has its own.
 ctypes.CDLL = _empty_library  # There is no C library that could return memory.
 asyncio._set_running_loop(None)  # Pyodide's own loop would keep the simulated one from running.

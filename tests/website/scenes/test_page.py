@@ -18,6 +18,7 @@ from ...support.checkout import ROOT
 from ...support.waiting import DEADLINE_MS
 from ...tutorials.checker.answers import mistaken
 from ...ui.browser import PROGRAM
+from ...ui.flow_story import follow_story
 from .visit import PHONE, Site, visit
 
 pytestmark = [
@@ -79,12 +80,18 @@ def test_no_acknowledged_record_is_lost_with_the_leader(site):
     assert downloaded_bytes(site) <= MAX_BYTES
 
 
-def test_workers_and_an_election_on_a_korean_phone(site):
+def test_the_story_of_the_flow(site):
+    page = site.open("scenes/index.html?scene=workers&language=en")
+    button(page, "Start the cluster").click()
+    follow_story(page, "./ui/api.js")
+
+
+def test_the_flow_and_an_election_on_a_korean_phone(site):
     page = site.open("browser.ko.html", viewport=PHONE)
     scene = page.frame_locator("iframe[src*=workers]")
-    for name in ("클러스터 시작", "워커 추가", "작업 100개 보내기", "강제 종료: 워커 1"):
-        button(scene, name).click()
-    expect(scene.locator(".sentence")).to_contain_text("작업이 모두 끝났고")
+    for name in ("클러스터 시작", "3,000개 한꺼번에", "멤버 추가"):
+        scene.locator("button:not([inert] *)", has_text=name).click()
+    expect(scene.locator(".say")).to_contain_text("멤버 둘이 파티션을 나눠 맡아서")
     assert scene.locator("html").evaluate("(page) => page.scrollWidth <= page.clientWidth")
 
     scene = page.frame_locator("iframe[src*=controller]")
@@ -99,7 +106,7 @@ def test_a_browser_that_cannot_run_a_scene_shows_a_message_and_the_picture(site)
     for index in range(5):
         scene = page.frame_locator("iframe").nth(index)
         expect(scene.get_by_role("status")).to_contain_text("실행할 수 없습니다")
-        expect(scene.locator(".picture, .voters, .queue")).to_be_visible()
+        expect(scene.locator(".picture, .voters, .flow")).to_be_visible()
         assert scene.locator("html").evaluate("(page) => page.scrollWidth <= page.clientWidth")
 
     scene = site.open("index.html", java_script_enabled=False).frame_locator("iframe")

@@ -3,7 +3,7 @@
 import { h } from "./ui/dom.js";
 import { t } from "./ui/language.js";
 import { EventsView, eventItem } from "./ui/views/events.js";
-import { allLinks, controllerBadge, countVoters, hasController, nodeActions, nodeState } from "./ui/views/nodes.js";
+import { allLinks, controllerBadge, countVoters, hasController, hasMajority, nodeActions, nodeState } from "./ui/views/nodes.js";
 
 const SHOWN_EVENTS = 6;
 const STILL = {
@@ -36,6 +36,7 @@ function isOfNode({ area }) {
 function describe(cluster) {
   const voters = countVoters(cluster);
   if (!voters.areEnough) return t("noMajority", voters);
+  if (!hasMajority(cluster)) return t("noLinks");
   return hasController(cluster) ? t("isController", cluster.controller_id, voters) : t("electing");
 }
 

@@ -4,6 +4,7 @@
 import chapters from "./chapters.js";
 import { Connection } from "./connection.js";
 import { controllerScene } from "./controller.js";
+import { flowScene } from "./flow.js";
 import { canRun, fitIntoPage } from "./frame.js";
 import { partitionScenes } from "./partition.js";
 import texts from "./texts.js";
@@ -12,10 +13,9 @@ import { App } from "./ui/app.js";
 import { h, render } from "./ui/dom.js";
 import { addTexts, chooseLanguage, currentLanguage, t } from "./ui/language.js";
 import { state } from "./ui/parts.js";
-import { workersScene } from "./workers.js";
 
 /** A scene has the `kind` of its cluster, `still(width)` for its picture, and `createView(app)`. */
-const SCENES = { ...partitionScenes, controller: controllerScene, workers: workersScene };
+const SCENES = { ...partitionScenes, controller: controllerScene, workers: flowScene };
 
 const query = new URLSearchParams(location.search);
 const name = Object.hasOwn(SCENES, query.get("scene")) ? query.get("scene") : "failover";
