@@ -9,6 +9,13 @@
 **At the end of this chapter,** a service answers twice as many requests as it can process, and
 loses none. You also know how many threads its workers need. You only need
 [chapter 0](00_use_it.ipynb) for this.
+
+**First, watch it for a minute.** Run `minikafka cluster --ui` in a terminal, open the address that
+it prints, and choose the page [Flow](../docs/ui.md#flow). Follow the highlighted button, and look
+for three answers: why does the backlog grow, why does the fourth member not help, and why are some
+records done twice after a crash?
+
+![The page Flow after a member has crashed](../docs/pictures/ui-flow.png)
 """
 
 # %%
