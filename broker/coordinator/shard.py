@@ -46,7 +46,7 @@ WRITE_TIMEOUT_MS = 5_000
 """How long a client waits for a change (Kafka's offsets.commit.timeout.ms)."""
 SLOW_WRITE_TIMEOUT_MS = 9_000
 """The same after a slow write. A follower that needs much longer leaves the in-sync replicas. A
-member's heartbeats wait behind its commit, and the shortest session of common clients is 10 s."""
+member's heartbeat waits behind its commit, and some clients give up on it after 10 s."""
 NO_DEADLINE_MS = 2**53
 """Timeout of an append that is awaited until the replicas and the disk report its result, however
 late."""

@@ -55,7 +55,13 @@ class OffsetManager:
                 if committed is not None
             )
             log.debug("group %s: commits %s", loggable(group_id), loggable(", ".join(offsets)))
-        shard.append(*_begin_write(shard, state, commits), done)
+
+        def answer(error: ErrorCode) -> None:
+            state.committing.remove(identity.member_id)
+            done(error)
+
+        state.committing.append(identity.member_id)
+        shard.append(*_begin_write(shard, state, commits), answer)
 
     def commit_in_transaction(
         self,

@@ -44,6 +44,8 @@ class GroupState:
     """Whether the log has, or may get, the group's metadata, so that a deletion must be written."""
     writes: int = 0
     """The number of writes to the log that have no result yet."""
+    committing: list[str] = field(default_factory=list[str])
+    """The member id of each commit that has no response yet."""
     timer: asyncio.Handle | None = None
     timer_ms: int = 0
     """The time for which `timer` is set; uvloop's handles do not have this attribute."""

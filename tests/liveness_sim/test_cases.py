@@ -196,6 +196,34 @@ def test_a_group_joins_and_commits_at_the_pace_of_a_slow_follower(protocol):
     assert NetworkWorld(offsets_topic_num_partitions=1).play(story) == []
 
 
+def test_a_member_outlasts_a_commit_that_is_longer_than_its_session():
+    """The session expires as usual once the member is gone."""
+
+    async def story(world):
+        options = {"bootstrap_servers": world.bootstrap}
+        admin = await AdminClient(**options).start()
+        await admin.create_topics([NewTopic("orders", 1, 3)])
+        async with Producer(**options) as producer:
+            await producer.send_and_wait("orders", b"pears")
+        options |= {"auto_offset_reset": "earliest", "enable_auto_commit": False}
+        sessions = {"session_timeout_ms": 6000, "heartbeat_interval_ms": 500}
+        member = await Consumer("orders", group_id="slow", **options, **sessions).start()
+        record = await member.getone()
+        (coordinator,) = leader_of(world, OFFSETS_TOPIC)
+        groups = parts_of(coordinator.node).coordinators.groups.start()
+        group = groups._shards[0].groups["slow"].group
+        coordinator.set_flush_s(9)
+        async with asyncio.timeout(20):
+            await member.commit(record)
+        await asyncio.sleep(3)
+        assert (group.generation, len(group.roster.members)) == (1, 1)
+        world.change(world.client_links(), is_cut=True)
+        await asyncio.sleep(7)
+        assert not group.roster.members
+
+    assert NetworkWorld(offsets_topic_num_partitions=1).play(story) == []
+
+
 def test_a_share_group_gets_records_from_a_slow_coordinator():
     async def story(world):
         clients = Clients(world.bootstrap, asyncio.create_task, seed=0)

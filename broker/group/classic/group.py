@@ -328,6 +328,12 @@ class ClassicGroup:
             if member.joining is handle and member.is_new:
                 self._renew_session(member, now_ms)
 
+    def keep_waiting_members(self, member_ids: Iterable[str], now_ms: int) -> None:
+        """Renew the sessions of members whose heartbeats wait behind a slow commit."""
+        for member in filter(None, map(self.roster.members.get, member_ids)):
+            if not member.is_disconnected:
+                self._renew_session(member, now_ms)
+
     def disconnected(self, member_id: str, now_ms: int) -> None:
         """Shorten the session of a prompt member until its next heartbeat."""
         if (member := self.roster.members.get(member_id)) is not None:

@@ -205,6 +205,7 @@ class ClassicGroups:
 
     def _schedule_tick(self, found: _Found) -> None:
         def tick(now_ms: int) -> None:
+            found.group.keep_waiting_members(found.state.committing, now_ms)
             self._perform(found, found.group.tick(now_ms))
 
         if found.state.group is found.group:
