@@ -1,4 +1,5 @@
-# The long tier of the tests, `make ecosystem`, `make hostile`, and a test of the benchmarks.
+# The long tier of the tests, `make ecosystem`, `make hostile`, `make mutants`, `make sim-liveness`,
+# and a test of the benchmarks.
 name: Long tests
 
 on:
@@ -22,6 +23,7 @@ jobs:
           - part: rest
             ignored: *folders
           - part: hostile
+          - part: mutants
           - part: liveness
           - part: benchmarks
     runs-on: ubuntu-24.04
@@ -52,7 +54,7 @@ jobs:
           IGNORED: --ignore=tests/${{ join(matrix.ignored, ' --ignore=tests/') }}
         run: |
           case $PART in
-            ecosystem | hostile) make "$PART" ;;
+            ecosystem | hostile | mutants) make "$PART" ;;
             liveness) make sim-liveness SEEDS=500 ;;
             benchmarks) .ci/programs install redis-server && make bench ARGS=--quick ;;
             rest) make test-long ARGS="$IGNORED" ;;
