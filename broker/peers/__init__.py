@@ -19,4 +19,5 @@ All that a node remembers of another one has an end:
 | a connection to a voter      | `raft/link`       | an error, a long silence or a new controller |
 | a failure to reach a voter   | `raft/link`       | a pause of at most a second                  |
 | a voter's last error         | `raft/peers`      | its next response; requests do not heed it   |
+| a voter refused to connect   | `raft/peers`      | a response from a controller                 |
 """
