@@ -80,6 +80,7 @@ def follow_story(page: Page, api_script: str, at_moment=lambda: None) -> None:
     uncommitted = figures(page)["open"][2]
     at_moment()
     expect(page.locator(".say")).to_contain_text(f"but {uncommitted} record")
+    expect(page.locator(".flow [role=status]")).to_contain_text(f"but {uncommitted} record")
     moment("repeated")
 
     press_next(page, "second")

@@ -54,7 +54,7 @@ export default {
 
   "flow.say.intro": [
     "What happens when requests come faster than workers can do them?",
-    "Start a real producer and a real consumer on this cluster, and then follow the highlighted button.",
+    "Here, a request is a record, and a worker is a member of a group. Follow the highlighted button.",
   ],
   "flow.say.foreign": ["This page needs a cluster of its own.", "Start one with: minikafka cluster --ui"],
   "flow.say.stopped": ["The flow has stopped.", ""],
@@ -76,7 +76,7 @@ export default {
   ],
   "flow.say.shared": (run) => [
     `${members(run.members)} share the partitions, so the backlog falls faster.`,
-    `Each does ${run.each} records a second. They need ${run.seconds} s to catch up.`,
+    `Each does ${run.each} records a second. The one with the most work needs ${run.seconds} s to catch up.`,
   ],
   "flow.say.overloaded": ({ rate, capacity }) => [
     "Records come faster than the group can do them, so the backlog grows.",
@@ -110,7 +110,7 @@ export default {
   ],
   "flow.say.repeated": ({ member, twice }) => [
     `Nothing is lost, but ${count(twice, "record")} ${twice === 1 ? "was" : "were"} done twice.`,
-    `Member ${member} had not committed ${twice === 1 ? "it" : "them"} when it crashed, and its successor started at the committed offset.`,
+    `A commit saves a member’s place in the log. Member ${member} crashed before its next one, so that work was repeated.`,
   ],
   "flow.say.recovered": ({ member }) => [
     `The group goes on without member ${member}, and nothing is lost.`,

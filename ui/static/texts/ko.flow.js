@@ -56,7 +56,7 @@ export default {
 
   "flow.say.intro": [
     "요청이 워커가 처리하는 속도보다 빨리 들어오면 어떻게 될까요?",
-    "이 클러스터에서 실제 프로듀서와 컨슈머를 시작한 다음, 강조된 버튼을 차례로 눌러 보세요.",
+    "여기서 요청은 레코드이고, 워커는 그룹의 멤버입니다. 강조된 버튼을 차례로 눌러 보세요.",
   ],
   "flow.say.foreign": ["이 페이지에는 전용 클러스터가 필요합니다.", "다음 명령으로 시작하세요: minikafka cluster --ui"],
   "flow.say.stopped": ["흐름이 멈췄습니다.", ""],
@@ -78,7 +78,7 @@ export default {
   ],
   "flow.say.shared": (run) => [
     `${subject(members(run.members))} 파티션을 나눠 맡아서, 밀린 레코드가 더 빨리 줄어듭니다.`,
-    `각각 초당 ${run.each}개를 처리합니다. 따라잡는 데 ${run.seconds}초가 걸립니다.`,
+    `각각 초당 ${run.each}개를 처리합니다. 일이 가장 많은 멤버가 따라잡는 데 ${run.seconds}초가 걸립니다.`,
   ],
   "flow.say.overloaded": ({ rate, capacity }) => [
     "그룹이 처리하는 것보다 빨리 들어와서, 밀린 레코드가 늘어납니다.",
@@ -112,7 +112,7 @@ export default {
   ],
   "flow.say.repeated": ({ member, twice }) => [
     `유실은 없지만, 레코드 ${format(twice)}개가 두 번 처리되었습니다.`,
-    `멤버 ${subject(member)} 처리만 하고 커밋하기 전에 죽었고, 다음 멤버는 커밋된 오프셋에서 시작했기 때문입니다.`,
+    `커밋은 로그에서의 위치를 저장합니다. 멤버 ${subject(member)} 다음 커밋 전에 죽어서, 그사이의 작업이 반복되었습니다.`,
   ],
   "flow.say.recovered": ({ member }) => [
     `그룹은 멤버 ${member} 없이 계속하고, 유실은 없습니다.`,

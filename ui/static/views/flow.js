@@ -16,6 +16,8 @@ const PATH = "/api/flow";
 const UPDATE_MS = 250;
 const MAX_NODE_BUTTONS = 5;
 const NODE_ACTIONS = { running: "kill", paused: "resume", unavailable: "start" };
+/** The sentences whose figure soon stops changing. A screen reader must get the last one. */
+const RESULTS = ["repeated", "lost"];
 /** What the picture shows before the start. */
 const NO_RUN = {
   rate: 30, work_ms: 20, room: 0, waited_s: 0, time_s: 0, sent: 0, done: 0, twice: 0, lost: 0,
@@ -30,7 +32,7 @@ export class FlowView {
   #timer;
   #isStarting = false;
   #usesKeyboard = false;
-  /** The sentence for screen readers, as { name, text }. Its figures are not updated, or it would never end. */
+  /** The sentence for screen readers, as { name, text }. Running figures are not updated, or it would never end. */
   #spoken = {};
 
   get title() {
@@ -67,7 +69,7 @@ export class FlowView {
     const button = buttons(canChange && isLive, canChange && nextAction(run, limits), (...change) => this.#send(...change));
     const [name, values, tone] = isAllowed ? describe(run, limits, obstacleIn(cluster)) : ["foreign"];
     const text = t(`flow.say.${name}`, values);
-    if (this.#spoken.name !== name) this.#spoken = { name, text };
+    if (this.#spoken.name !== name || RESULTS.includes(name)) this.#spoken = { name, text };
     queueMicrotask(this.#keepFocus);
     return [title, h("div", { key: "flow", class: isLive ? "flow" : "flow resting" },
       h("div", { class: "headline" },
