@@ -13,10 +13,11 @@ from typing import Final, Self, TypeVar
 
 from ..client.admin import AdminClient, NewTopic
 from ..client.administration.positions import find_group
-from ..client.errors import KafkaError
+from ..client.errors import CannotConnect, KafkaError, KafkaTimeout
 from ..protocol.errors import (
     GroupIdNotFound,
     NonEmptyGroup,
+    RequestTimedOut,
     UnknownMemberId,
     UnknownTopicOrPartition,
 )
@@ -50,9 +51,13 @@ class Sandbox:
         suffix = secrets.token_hex(3)
         name = f"{topic}-{suffix}"
         replicas = min(len((await admin.describe_cluster()).brokers), MAX_REPLICAS)
-        # This fails if the topic exists, so a sandbox never takes over a user's topic.
-        await admin.create_topics([NewTopic(name, PARTITIONS, replicas, dict(configs))])
-        (created,) = await once_known(lambda: admin.describe_topics([name]))
+        try:
+            # This fails if the topic exists, so a sandbox never takes over a user's topic.
+            await admin.create_topics([NewTopic(name, PARTITIONS, replicas, dict(configs))])
+            (created,) = await once_known(lambda: admin.describe_topics([name]))
+        except (CannotConnect, KafkaTimeout, RequestTimedOut):
+            log.warning("the cluster has not confirmed topic %s; if it appears, delete it", name)
+            raise
         return cls(name, created.id, tuple(f"{each}-{suffix}" for each in groups))
 
     @property

@@ -39,6 +39,15 @@ DESCRIBE = """async (change) => {
     const text = t(`flow.say.${name}`, values);
     return [name, values?.seconds ?? null, /undefined|NaN|Infinity/.test(text)];
 }"""
+AFTER_CRASH = """async ([before, uncommitted, now]) => {
+    const { describe } = await import("./static/flow/story.js");
+    const [name, values] = describe({
+        twice: now, group_state: "Stable",
+        events: [{ kind: "crash", member: 1, twice: before, uncommitted }],
+        partitions: [{ member: 2 }], members: [{ number: 2, state: "running", has_joined: true }],
+    });
+    return [name, values.twice];
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -141,6 +150,17 @@ def test_the_sentence_follows_from_the_state(ui):
         ({"waited_s": 3, "unacknowledged": 90}, "blocked", None),
     ):
         assert page.evaluate(DESCRIBE, change) == [name, seconds, False], change
+    page.context.close()
+
+
+def test_the_sentence_after_a_crash_counts_only_the_repeats_of_that_crash(ui):
+    page = ui.open("flow")
+    for before, uncommitted, now, expected in (
+        (40, 25, 40, ["recovered", 0]),
+        (40, 25, 50, ["repeated", 10]),
+        (40, 25, 90, ["repeated", 25]),
+    ):
+        assert page.evaluate(AFTER_CRASH, [before, uncommitted, now]) == expected
     page.context.close()
 
 

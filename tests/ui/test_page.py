@@ -693,6 +693,21 @@ def test_a_controller_that_is_not_a_broker_is_enough(ui, cluster):
     expect(page.get_by_text(re.compile("no controller|no majority"))).to_have_count(0)
 
 
+def test_half_of_the_voters_are_no_majority(ui):
+    page = ui.open()
+    found = page.evaluate(
+        """async () => {
+            const { hasMajority } = await import("/static/views/nodes.js");
+            const voters = [1, 2, 3, 4];
+            return [3, 2].map((running) => hasMajority({
+                voters,
+                nodes: voters.map((id) => ({ id, state: id <= running ? "running" : "paused" })),
+            }));
+        }"""
+    )
+    assert found == [True, False]
+
+
 def test_groups_have_their_lag(ui):
     page = ui.open("groups")
     expect(page.get_by_role("row", name="billing")).to_contain_text("no members1")

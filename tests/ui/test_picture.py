@@ -237,6 +237,24 @@ def test_replicas_that_are_out_of_sync_and_report_no_segments(page):
     expect(page.locator(".replica small")).to_have_text(["Offsets: 7"] * 3)
 
 
+def test_a_leader_needs_the_minimum_in_sync_but_no_more_than_all_its_replicas(page):
+    def answer(route):
+        """Give each partition a minimum, and a number of replicas in sync."""
+        found = route.fetch().json()
+        cases = ((2, 2), (2, 1), (4, 3))
+        for each, (minimum, in_sync) in zip(found["partitions"], cases, strict=True):
+            each |= {"start": 0, "end": 0, "min_in_sync": minimum}
+            replicas = sorted(each["replicas"], key=lambda one: one["node"] != each["leader"])
+            for place, replica in enumerate(replicas):
+                replica["is_in_sync"] = place < in_sync
+        route.fulfill(json=found)
+
+    page.route(re.compile(r"/api/picture\?"), answer)
+    expect(page.locator(".replica.readonly[data-partition=orders-1]")).to_have_count(1)
+    for index in (0, 2):
+        expect(page.locator(f".replica.leader[data-partition=orders-{index}]")).to_have_count(1)
+
+
 def test_a_compacted_topic_has_cells_only_in_its_active_segment(page, admin):
     for _ in range(3):
         write(page, "carol")

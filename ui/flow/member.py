@@ -141,6 +141,7 @@ class Member(RebalanceListener):
         async with self._working:
             self._fetched.clear()
             await self._commit()
+            self._uncommitted.clear()  # A later commit could overwrite that of the next member.
 
     async def on_partitions_lost(self, lost: set[TopicPartition]) -> None:
         """Forget the partitions, which another member may have by now."""
@@ -184,11 +185,10 @@ class Member(RebalanceListener):
         self._on_done(record)
 
     async def _commit(self) -> None:
-        offsets, self._uncommitted = self._uncommitted, {}
-        if offsets and self.state != "crashed":
-            # The next commit covers these records too. Without one, they are done twice.
-            with contextlib.suppress(KafkaError):
-                await self._consumer.commit(offsets)
+        if self._uncommitted and self.state != "crashed":
+            with contextlib.suppress(KafkaError):  # The next commit tries these offsets again.
+                await self._consumer.commit(dict(self._uncommitted))
+                self._uncommitted.clear()
         self._committed_s = self._loop.time()
 
     def _forget_old_times(self) -> None:

@@ -2,6 +2,8 @@
 
 import pytest
 
+from minikafka import AdminClient, NewTopic
+from minikafka.client.errors import KafkaTimeout
 from minikafka.ui.flow import member, run, sender
 
 pytestmark = pytest.mark.slow
@@ -137,6 +139,41 @@ def test_the_backlog_is_limited(flow):
     assert state["sent"] - state["done"] == sender.MAX_BACKLOG
 
 
+def test_a_burst_takes_its_room_before_it_is_sent(flow, monkeypatch):
+    monkeypatch.setattr(sender, "TICK_S", 3600)
+    flow.drain()
+    rooms = [flow.press("burst")["run"]["room"] for _ in range(2)]
+    assert rooms == [900, 300]
+    flow.press("burst", status=400)
+
+
+def test_a_new_time_for_each_record_applies_to_old_and_new_members(flow):
+    flow.press("work", work_ms=100)
+    flow.press("add")
+    flow.press("burst")
+    flow.until_stable(2)
+    flow.visitor.wait(2 * member.PACE_WINDOW_S)
+    assert [each["pace"] for each in flow.state["members"]] == [10, 10]
+
+
+def test_another_topic_of_the_same_name_stops_the_flow_and_outlasts_it(flow):
+    async def replace_topic():
+        async with AdminClient(bootstrap_servers=simulation.bootstrap) as admin:
+            await admin.delete_topics([topic])
+            await admin.create_topics([NewTopic(topic, 3, 3)])
+
+    simulation, topic = flow.visitor.server.simulation, flow.state["topic"]
+    flow.drain()
+    task = simulation.loop.new_process("127.0.2.2", "user").create_task(replace_topic())
+    flow.visitor.until(task.done)
+    task.result()
+    flow.until(lambda state: state["error"])
+    assert flow.state["error"] == run.TOPIC_DELETED
+    again = flow.press("start")["run"]
+    assert (again["error"], again["topic"] == topic) == (None, False)
+    assert len(flow.visitor.get(f"/api/topics/{topic}")["partitions"]) == 3
+
+
 def test_the_producer_pauses_without_a_page(flow, monkeypatch):
     monkeypatch.setattr(run, "PAUSE_AFTER_S", 2)
     before = flow.state["sent"]
@@ -171,3 +208,33 @@ def test_the_end_does_not_wait_for_a_crashed_member(flow):
     audit = state["group_id"].replace("workers", "audit")
     for path in (f"topics/{state['topic']}", f"groups/{state['group_id']}", f"groups/{audit}"):
         flow.visitor.request("GET", f"/api/{path}", {}, status=400)
+
+
+def test_a_commit_that_has_failed_is_repeated(flow, monkeypatch):
+    flow.visitor.wait(4)
+    flow.press("rate", rate=0)
+    flow.visitor.wait(0.5)
+    commit, errors = member.Consumer.commit, [KafkaTimeout("no coordinator")]
+
+    async def fail_once(consumer, offsets):
+        if errors:
+            raise errors.pop()
+        await commit(consumer, offsets)
+
+    monkeypatch.setattr(member.Consumer, "commit", fail_once)
+    assert flow.drain() == (0, 0, 0)
+    assert not errors
+
+
+def test_a_start_without_an_answer_names_the_topic_that_may_appear(flow, monkeypatch, caplog):
+    flow.press("end")
+    names = []
+
+    async def time_out(_admin, topics):
+        names.extend(each.name for each in topics)
+        raise KafkaTimeout("no answer")
+
+    monkeypatch.setattr(AdminClient, "create_topics", time_out)
+    flow.press("start", status=400)
+    (warning,) = (each for each in caplog.records if each.name == "minikafka.ui")
+    assert (warning.levelname, list(warning.args)) == ("WARNING", names)
