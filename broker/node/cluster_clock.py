@@ -24,7 +24,8 @@ from ..controller.clocks import MAX_SKEW_MS, UNKNOWN_TIME, is_near
 from ..runtime.process import WallClock
 
 MAX_SILENCE_S = 60.0
-"""Time from the start to the warning that the clocks have never agreed."""
+"""Time for the clocks to agree. For the warning it counts from the first response of a controller,
+because an election on slow disks may take longer."""
 WARNING_INTERVAL_S = 3600.0
 
 log = logging.getLogger("minikafka.clock")
@@ -53,6 +54,7 @@ class ClusterClock(WallClock):
         """The time of the cluster at the last comparison."""
         self._is_corrected = False
         self._began_s = system.steady_s()
+        self._first_response_s: float | None = None
         self._warned_s: float | None = None
 
     def now_ms(self) -> int:
@@ -93,13 +95,16 @@ class ClusterClock(WallClock):
 
     def _log_state(self) -> None:
         now_s = self.steady_s()
+        if self._first_response_s is None:
+            self._first_response_s = now_s
         if self.is_trusted():
             if self._warned_s is not None:
                 log.info("the clock of this node agrees with the cluster again")
             self._warned_s = None
             return
         has_warned = self._warned_s is not None and now_s < self._warned_s + WARNING_INTERVAL_S
-        if not (self.awaits_comparison() or has_warned):
+        is_early = self._agreed is None and now_s < self._first_response_s + MAX_SILENCE_S
+        if not (is_early or has_warned):
             self._warned_s = now_s
             log.warning(
                 "%s, so this node deletes nothing by age and compacts no logs; synchronize the "

@@ -35,6 +35,19 @@ def test_nothing_expires_before_the_first_comparison(caplog):
     assert expiration.before_ms(DAY_MS) == system.now - DAY_MS
 
 
+def test_a_slow_start_causes_no_warning_about_clocks(caplog):
+    system = SetClock()
+    clock = ClusterClock(system)
+    system.advance(int(MAX_SILENCE_S * 1000))
+    compare(clock, UNKNOWN_TIME)  # The other nodes have not sent their first heartbeats yet.
+    system.advance(int(MAX_SILENCE_S * 1000) - 1000)
+    compare(clock, UNKNOWN_TIME)
+    assert WARNING not in caplog.text
+    system.advance(2000)
+    compare(clock, UNKNOWN_TIME)
+    assert WARNING in caplog.text
+
+
 def test_a_jump_counts_before_the_next_comparison():
     system = SetClock()
     clock = ClusterClock(system)
