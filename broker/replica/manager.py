@@ -415,8 +415,11 @@ class ReplicaManager:
         return sum(each.is_leader for each in self.partitions.values())
 
     def _suspend(self, is_suspended: bool) -> None:
-        for partition in list(self.partitions.values()):
+        partitions = list(self.partitions.values())
+        for partition in partitions:
             partition.suspend(is_suspended)
+        # Only now may requests wake up, because one request can concern several partitions.
+        for partition in partitions:
             self.changed_role(partition)
         if is_suspended:
             self.on_suspended()

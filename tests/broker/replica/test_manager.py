@@ -220,6 +220,15 @@ def test_a_node_leads_until_its_lease_ends_and_again_when_it_is_extended(tmp_pat
     run_stepped(test)
 
 
+async def test_a_suspension_ends_all_leaderships_before_it_wakes_a_request(tmp_path: Path) -> None:
+    setting = Setting(tmp_path)
+    request, seen = Patient(), []
+    setting.manager.park(request, setting.partitions[:1], 60_000)
+    request.is_ready = lambda: seen.append([each.is_leader for each in setting.partitions])
+    setting.manager.lease.renew(0)
+    assert seen == [[False, False]]
+
+
 async def test_with_flush_os_the_write_is_enough(tmp_path: Path) -> None:
     setting = Setting(tmp_path, flush="os")
     produce = setting.produce()
