@@ -141,6 +141,20 @@ def test_a_vote_is_on_disk_before_the_response():
     assert answers == [("handle", True), ("other", True)]
 
 
+def test_a_vote_in_a_known_epoch_is_on_disk_before_the_response():
+    raft = World().raft(1)
+    pre_vote = VoteRequest(1, ReplicaKey(3, "disk-3"), EpochAndOffset(0, 0), is_pre_vote=True)
+    effects = raft.receive_request("pre-vote", pre_vote, 0)
+    while isinstance(effects[0], SaveVote):
+        effects = effects[0].then(0)
+    assert raft.vote == Vote(1, None)
+    request = VoteRequest(1, ReplicaKey(2, "disk-2"), EpochAndOffset(0, 0), is_pre_vote=False)
+    (save,) = raft.receive_request("handle", request, 0)
+    assert (save.vote, save.is_trial) == (Vote(1, request.sender), False)
+    (answer,) = save.then(0)
+    assert answer.response.is_granted
+
+
 def test_a_candidate_with_a_shorter_log_is_not_elected():
     world = World()
     world.elect(1)
