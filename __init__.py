@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from .protocol.errors import ErrorCode, KafkaError
     from .protocol.topic_partition import TopicPartition
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 
 __all__ = [
     "Acl",
