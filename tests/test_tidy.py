@@ -121,7 +121,7 @@ def sources() -> Iterator[Path]:
     yield from sorted(ROOT.glob("*.py"))
     for package in PACKAGES:
         for path in under(package, "py"):
-            # Demos and chapters (01_...) are scripts, and stay here.
+            # Demos and the chapters are scripts, and migrations (0001_...) are generated.
             if (path.parent / "__init__.py").exists() and path.stem.isidentifier():
                 yield path
 
@@ -434,6 +434,7 @@ def test_links_in_documents_lead_somewhere():
     none_of(
         f"{name(path)}:{number}: {target} leads nowhere"
         for path in documents()
+        if ROOT / "tutorials/sources" not in path.parents  # Its links start at the notebooks.
         for number, line in lines(path)
         for target in LINK.findall(line)
         if "://" not in target and not leads_somewhere(path, target)
@@ -468,6 +469,7 @@ def test_pages_that_the_source_names_exist():
     )
 
 
+@pytest.mark.slow  # It finds the distribution of a module only if that is installed.
 def test_whatever_is_imported_is_required():
     runtime, for_labs, for_metrics, for_ui, for_registry, for_django, everything = required()
     installed = dict.fromkeys(sources(), runtime)
@@ -523,6 +525,12 @@ def test_every_dependency_has_a_decision():
         for package in sorted(required()[-1])
         if f"`{package}`" not in decided
     )
+
+
+@pytest.mark.parametrize("readme", ["README.md", "README.ko.md"])
+def test_the_readme_lists_the_top_folders(readme: str):
+    listed = re.findall(r"^\| `(\w+)/` \|", text(ROOT / readme), re.MULTILINE)
+    assert sorted(listed) == sorted({*PACKAGES, *OTHER_CODE, "container", "docs"})
 
 
 def test_the_change_log_has_this_version():

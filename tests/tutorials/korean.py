@@ -1,7 +1,7 @@
 """Make the Korean notebooks: the English ones, with translated text cells.
 
-    tutorials/ko/01_a_log_is_a_file.md      the text cells, separated by the line `<!-- cell -->`
-    tutorials/ko/01_a_log_is_a_file.ipynb   generated from it and from the English notebook
+    tutorials/sources/ko/01_a_log_is_a_file.md   the text cells, separated by `<!-- cell -->`
+    tutorials/ko/01_a_log_is_a_file.ipynb        generated from it and from the English notebook
 
 python -m tests.tutorials.korean            write those that have changed
 
@@ -19,9 +19,9 @@ import nbformat
 
 from minikafka.tutorials import language
 
-from .notebooks import TUTORIALS, Cell, Notebook, choose_korean
+from .notebooks import SOURCES, TUTORIALS, Cell, Notebook, choose_korean, notebook_of
 
-TRANSLATIONS: Final = TUTORIALS / "ko"
+TRANSLATIONS: Final = SOURCES / "ko"
 SEPARATOR: Final = "\n<!-- cell -->\n"
 SVG: Final = "image/svg+xml"
 WORKSHOP_CALL: Final = re.compile(r"^(begin|check|finish)_chapter\(", re.MULTILINE)
@@ -33,7 +33,7 @@ class OutdatedTranslation(Exception):
 
 def translations() -> list[Path]:
     """Return the translated texts, in the order of the chapters."""
-    return sorted(TRANSLATIONS.glob("[0-9][0-9]_*.md"))
+    return sorted(TRANSLATIONS.glob("*.md"))
 
 
 def translated(path: Path) -> Notebook:
@@ -68,7 +68,7 @@ def translate_output(cell: Cell) -> None:
 def main() -> int:
     """Write the notebooks that have changed."""
     for path in translations():
-        notebook, target = translated(path), path.with_suffix(".ipynb")
+        notebook, target = translated(path), notebook_of(path)
         if (
             not target.exists() or nbformat.read(target, 4) != notebook
         ):  # also if only output changed

@@ -1,7 +1,7 @@
 """Make the notebooks in tutorials/ from their sources, and run every cell.
 
-    tutorials/01_a_log_is_a_file.py      the source: py:percent, with the text in docstrings
-    tutorials/01_a_log_is_a_file.ipynb   generated from it, with the output of its cells
+    tutorials/sources/01_a_log_is_a_file.py   the source: py:percent, with the text in docstrings
+    tutorials/01_a_log_is_a_file.ipynb        generated from it, with the output of its cells
 
 python -m tests.tutorials.notebooks             run all; write those whose source has changed
 python -m tests.tutorials.notebooks 03 04       only these chapters
@@ -41,7 +41,7 @@ Cell = Any
 """nbformat's dictionaries, which have no types."""
 
 TUTORIALS: Final = Path(__file__).parent.parent.parent / "tutorials"
-SOURCE_NAME: Final = "[0-9][0-9]_*.py"
+SOURCES: Final = TUTORIALS / "sources"
 GOAL_S: Final = 25.0
 """Longest run time of a chapter on an idle machine with two cores; a longer one is reported."""
 CELL_TIMEOUT_S: Final = 120
@@ -71,7 +71,12 @@ class BadOutput(Exception):
 
 def sources() -> list[Path]:
     """Return the sources of the chapters, in order."""
-    return sorted(TUTORIALS.glob(SOURCE_NAME))
+    return sorted(SOURCES.glob("*.py"))
+
+
+def notebook_of(source: Path) -> Path:
+    """Return the path of the notebook that is made from a source, or from a translation."""
+    return TUTORIALS / source.relative_to(SOURCES).with_suffix(".ipynb")
 
 
 def read(source: Path) -> Notebook:
@@ -249,7 +254,7 @@ def make(
     """
     from nbclient.exceptions import CellExecutionError, DeadKernelError
 
-    path, notebook, began = source.with_suffix(".ipynb"), read(source), time.monotonic()
+    path, notebook, began = notebook_of(source), read(source), time.monotonic()
     name = f"ko/{source.stem}" if in_korean else source.stem
     if in_korean:
         choose_korean(notebook)

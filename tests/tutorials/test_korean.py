@@ -30,7 +30,7 @@ def test_every_chapter_is_translated():
 
 
 def test_the_notebook_is_made_from_its_text(path: Path):
-    made, stored = korean.translated(path), path.with_suffix(".ipynb")
+    made, stored = korean.translated(path), notebooks.notebook_of(path)
     assert notebooks.is_current(made, stored), "run `python -m tests.tutorials.korean`"
 
 
@@ -45,6 +45,7 @@ def test_a_notebook_gets_new_output_of_the_english_one(
             cell["outputs"] = []
     nbformat.write(outdated, text.with_suffix(".ipynb"))
     monkeypatch.setattr(korean, "TRANSLATIONS", tmp_path)
+    monkeypatch.setattr(korean, "notebook_of", lambda path: path.with_suffix(".ipynb"))
     korean.main()
     assert nbformat.read(text.with_suffix(".ipynb"), 4) == made
 
@@ -59,8 +60,9 @@ def test_headings_and_code_are_those_of_the_english_chapter(path: Path):
 
 
 def test_links_lead_somewhere(path: Path):
+    notebook = notebooks.notebook_of(path)
     targets = [each for each in LINK.findall(path.read_text()) if "://" not in each]
-    assert [each for each in targets if not leads_somewhere(path, each)] == []
+    assert [each for each in targets if not leads_somewhere(notebook, each)] == []
 
 
 def test_the_first_cell_chooses_korean(path: Path):
@@ -105,7 +107,7 @@ def test_the_labels_of_figures_are_translated(path: Path):
     outputs = [each for cell in korean.translated(path).cells for each in cell.get("outputs", [])]
     figures = [each.get("data", {}).get(korean.SVG, "") for each in outputs]
     opening = f"figures/{path.stem[:2]}.svg"
-    figures.append((path.parent / opening).read_text())
+    figures.append((notebooks.notebook_of(path).parent / opening).read_text())
     assert figures[-1] == translated_svg((notebooks.TUTORIALS / opening).read_text(), "ko")
     labels = SVG_TEXT.findall("".join(figures))
     assert [each for each in labels if re.search("[a-z]{2} [a-z]{2}", each)] == []

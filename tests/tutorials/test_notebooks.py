@@ -16,7 +16,7 @@ from ..support.documents import CODE_REFERENCE, LINK, is_code, leads_somewhere
 from . import notebooks
 
 CHAPTERS = notebooks.sources()
-HOW_TO_INSTALL = "pip install -e '.[notebooks]'"
+HOW_TO_INSTALL = "pip install '.[notebooks]'"
 
 
 def prose(source: Path) -> str:
@@ -37,11 +37,11 @@ def test_chapters_are_numbered_one_after_the_other():
 
 def test_the_notebook_says_what_its_source_says(source: Path):
     made = notebooks.read(source)
-    assert notebooks.is_current(made, source.with_suffix(".ipynb")), "run `make notebooks`"
+    assert notebooks.is_current(made, notebooks.notebook_of(source)), "run `make notebooks`"
 
 
 def test_the_notebook_was_run_from_top_to_bottom_without_an_error(source: Path):
-    cells = read_notebook(source.with_suffix(".ipynb"), 4).cells
+    cells = read_notebook(notebooks.notebook_of(source), 4).cells
     code = [cell for cell in cells if cell.cell_type == "code"]
     assert [cell.execution_count for cell in code] == list(range(1, len(code) + 1))
     kinds = {output.output_type for cell in code for output in cell.outputs}
@@ -49,7 +49,7 @@ def test_the_notebook_was_run_from_top_to_bottom_without_an_error(source: Path):
 
 
 def test_no_stored_output_has_a_path_of_the_machine_that_made_it(source: Path):
-    cells = read_notebook(source.with_suffix(".ipynb"), 4).cells
+    cells = read_notebook(notebooks.notebook_of(source), 4).cells
     outputs = [output for cell in cells for output in cell.get("outputs", [])]
     texts = [each.get("text") or each.data.get("text/plain", "") for each in outputs]
     assert re.findall(r"(?<![\w./])/[\w.-]+/\S*", "\n".join(texts)) == []
@@ -61,7 +61,7 @@ def test_a_chapter_begins_with_what_works_at_its_end(source: Path):
 
 
 def test_a_chapter_opens_with_its_question_and_its_picture(source: Path):
-    for folder in (source.parent, source.parent / "ko"):
+    for folder in (notebooks.TUTORIALS, notebooks.TUTORIALS / "ko"):
         opening, set_up, *_ = read_notebook(folder / f"{source.stem}.ipynb", 4).cells
         _, question, picture, *_ = opening.source.split("\n\n")
         assert question.endswith("?**")
@@ -70,7 +70,7 @@ def test_a_chapter_opens_with_its_question_and_its_picture(source: Path):
 
 
 def test_there_is_a_picture(source: Path):
-    cells = read_notebook(source.with_suffix(".ipynb"), 4).cells
+    cells = read_notebook(notebooks.notebook_of(source), 4).cells
     outputs = [output for cell in cells for output in cell.get("outputs", [])]
     assert any("image/png" in output.get("data", {}) for output in outputs)
 
@@ -108,7 +108,8 @@ FENCED = re.compile(r"^```.*?^```", re.DOTALL | re.MULTILINE)
 def test_links_of_a_chapter_lead_somewhere(source: Path):
     text = FENCED.sub("", prose(source))
     targets = [each for each in LINK.findall(text) if "://" not in each]
-    assert [each for each in targets if not leads_somewhere(source, each)] == []
+    notebook = notebooks.notebook_of(source)
+    assert [each for each in targets if not leads_somewhere(notebook, each)] == []
 
 
 # Blocks marked `py` are parts of the reader's my_broker.py; `...` stands for left out lines.

@@ -36,7 +36,7 @@ try:
     from minikafka.tutorials.pictures import show_backlogs
     from minikafka.tutorials.workshop import check, disk_directory
 except ImportError as error:
-    raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
+    raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 
 import io
 import os

@@ -39,7 +39,7 @@ try:
     from minikafka.tutorials.pictures import show_hierarchy, show_keys, show_lag, show_members
     from minikafka.tutorials.workshop import check
 except ImportError as error:
-    raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
+    raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 
 import time
 from datetime import timedelta

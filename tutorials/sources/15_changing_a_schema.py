@@ -30,7 +30,7 @@ try:
     from minikafka.tutorials.pictures import show_sequence
     from minikafka.tutorials.workshop import check
 except ImportError as error:
-    raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
+    raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 
 import atexit
 import json

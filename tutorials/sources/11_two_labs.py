@@ -30,7 +30,7 @@ try:
     from minikafka.tutorials.classroom import BLUE, GREY, Broker
     from minikafka.tutorials.workshop import check, disk_directory
 except ImportError as error:
-    raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
+    raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 
 import threading
 import time

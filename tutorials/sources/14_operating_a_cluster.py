@@ -30,7 +30,7 @@ try:
     from minikafka.tutorials.operating import Load, metric, recover, run_command, wait_until
     from minikafka.tutorials.workshop import check
 except ImportError as error:
-    raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
+    raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 
 import time
 from contextlib import suppress
@@ -302,6 +302,6 @@ check("14.2", admin)
 ```
 
 `--all` includes the internal topics, which are easy to forget. Now you can stop the broker, and
-remove it from the cluster with `admin.unregister_broker(4)`.
+remove it from the cluster with `minikafka remove-broker 4`.
 </details>
 """

@@ -32,7 +32,7 @@ try:
         use_solution,
     )
 except ImportError as error:
-    raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
+    raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 
 import random
 import threading

@@ -38,7 +38,7 @@ try:
     from minikafka.tutorials.labs.cluster_view import look
     from minikafka.tutorials.workshop import begin_chapter, check, check_chapter, use_solution
 except ImportError as error:
-    raise SystemExit(f"{error}. In the checkout, run: pip install -e '.[notebooks]'") from None
+    raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 
 import asyncio
 import time
