@@ -57,6 +57,7 @@ SECTIONS: Final = {
     },
     "Maintenance": {
         "log": "log.log",
+        "remove-broker": "admin.remove_broker",
         "add-voters": "node.add_voters",
         "mark-restored": "node.mark_restored",
         "recover-quorum": "node.recover_quorum",

@@ -110,6 +110,7 @@ NEEDS: Final[dict[str, Needs]] = {
     "transaction find-hanging": lambda given: [allow("read", topic=given.topics)],
     "transaction abort": lambda given: [_on_cluster("alter"), allow("read", topic=given.topic)],
     "config broker": _configure_broker,
+    "remove-broker": _of_cluster("alter"),
     "cluster-info": _of_cluster("describe"),
     "events": _of_cluster("describe"),
     "user list": _of_cluster("describe"),

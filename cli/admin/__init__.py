@@ -5,6 +5,7 @@ topic_copy         copies topics and task queues to another cluster
 topic_reassign     moves partitions
 topic_records      deletes records
 broker_config      shows and changes the options of running brokers
+remove_broker      unregisters a broker that has no replicas and has stopped
 group              manages consumer groups and share groups
 transaction        lists transactions, and aborts those that hang
 user               manages users and their passwords

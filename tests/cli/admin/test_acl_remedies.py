@@ -135,6 +135,20 @@ def test_a_command_works_after_its_remedy(follow, as_user, line):
     follow(lambda: as_user(line))
 
 
+def test_remove_broker_needs_to_see_all_topics(secured, minikafka, follow, as_user):
+    def denial() -> str:
+        error = as_user("remove-broker 9")
+        return "" if "all topics" in error else error
+
+    follow(denial)
+    as_admin = f"--client-config={secured.data_dir / 'security' / 'client.properties'}"
+    describe = ("acl", "add", "--user", USER, "--operation", "describe", as_admin, "--topic")
+    assert minikafka(*describe, "mails").status == 0
+    assert "all topics" in as_user("remove-broker 9")
+    assert minikafka(*describe, "*").status == 0
+    assert "not registered" in as_user("remove-broker 9")
+
+
 def test_each_entry_of_the_table_is_a_command_with_these_arguments():
     for path, needs in NEEDS.items():
         command = main.cli

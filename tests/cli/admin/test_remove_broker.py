@@ -1,0 +1,103 @@
+"""`minikafka remove-broker` unregisters a broker only after the earlier steps."""
+
+import re
+import shlex
+from types import SimpleNamespace
+
+import pytest
+
+from minikafka import NewTopic, TopicPartition
+from minikafka.cli.admin.remove_broker import refusal
+from minikafka.cli.command import Bootstrap
+from minikafka.cli.failure import FAILED, WRONG_USAGE
+from minikafka.client.admin import PartitionReassignment
+from minikafka.sync import AdminClient
+from minikafka.testing.broker import Broker
+from minikafka.testing.ports import ReservedPorts
+
+from ...support.waiting import block_until
+
+ORDERS = TopicPartition("orders", 0)
+
+
+def reason(*replicas, running=(1, 2, 4), moving=None):
+    """Return why broker 4 is refused, if `orders` has a partition for each list of replicas."""
+    partitions = [SimpleNamespace(index=i, replicas=each) for i, each in enumerate(replicas)]
+    topics = [SimpleNamespace(name="orders", partitions=partitions)]
+    return refusal(4, [1], running, topics, moving or {}, Bootstrap("kafka:9092"))
+
+
+def command_in(message):
+    return shlex.split(re.search("`minikafka (.+)`", message)[1])
+
+
+@pytest.mark.parametrize("running", [(1, 2, 4), (1, 2)])
+def test_replicas_have_to_move_first_to_the_other_running_brokers_of_this_cluster(running):
+    message = reason([1, 2], [1, 4], running=running)
+    assert "orders-1" in message
+    assert command_in(message) == shlex.split("topic reassign --all --brokers 1,2 -b kafka:9092")
+
+
+def test_replicas_are_counted():
+    assert "2 partitions" in reason([4], [1], [2, 4])
+
+
+def test_a_replica_that_moves_away_needs_only_patience():
+    move = PartitionReassignment(replicas=(2, 4), adding_replicas=(2,), removing_replicas=(4,))
+    message = reason([2, 4], running=(1, 2), moving={ORDERS: move})
+    assert "orders-0" in message
+    assert "`" not in message
+
+
+def test_a_replica_that_is_being_added_counts_before_the_metadata_shows_it():
+    move = PartitionReassignment(replicas=(4, 1), adding_replicas=(4,), removing_replicas=(1,))
+    assert "reassign" in command_in(reason([1], running=(1, 2), moving={ORDERS: move}))
+
+
+def test_a_move_between_other_brokers_is_no_obstacle():
+    move = PartitionReassignment(replicas=(2, 1), adding_replicas=(2,), removing_replicas=(1,))
+    assert reason([2, 1], running=(1, 2), moving={ORDERS: move}) is None
+
+
+@pytest.mark.parametrize("text", ["four", "2147483648"])
+def test_an_id_is_a_number_that_fits_in_a_request(minikafka, closed_address, text):
+    assert minikafka("remove-broker", text, "-b", closed_address).status == WRONG_USAGE
+
+
+@pytest.mark.slow
+def test_each_refusal_leads_to_the_next_step_and_no_record_is_lost(minikafka):
+    ports = ReservedPorts(1)
+    control = f"127.0.0.1:{ports.numbers[0]}"
+    with (
+        Broker("--voters", f"1@{control}", controller_port=ports.numbers[0]) as first,
+        Broker("--join", control, node_id=2) as second,
+        AdminClient(bootstrap_servers=first.bootstrap_servers) as admin,
+    ):
+
+        def remove(broker_id):
+            return minikafka("remove-broker", str(broker_id), "-b", first.bootstrap_servers)
+
+        def brokers(**options):
+            return [each.id for each in admin.describe_cluster(**options).brokers]
+
+        def refused(broker_id):
+            outcome = remove(broker_id)
+            assert (outcome.status, outcome.out) == (FAILED, "")
+            assert brokers(include_fenced_brokers=True) == [1, 2]
+            return outcome.err
+
+        block_until(lambda: brokers() == [1, 2])
+        admin.create_topics([NewTopic("orders", replica_assignments={0: [2]})])
+        first.produce("orders", b"apples")
+        assert "voter" in refused(1)
+        assert "9" in refused(9)
+        assert minikafka(*command_in(refused(2))).status == 0
+        assert "stop" in refused(2)
+
+        second.stop()
+        block_until(lambda: brokers() == [1])
+        outcome = remove(2)
+        assert (outcome.status, outcome.out) == (0, "removed broker 2\n")
+        assert brokers(include_fenced_brokers=True) == [1]
+        assert [each.value for each in first.records("orders")] == [b"apples"]
+        assert [each.name for each in admin.describe_topics()] == ["orders"]
