@@ -14,6 +14,7 @@ from hypothesis import settings
 
 from minikafka import NewTopic
 from minikafka.broker.network import flow, scheduler
+from minikafka.broker.node import node_process
 from minikafka.broker.replica import manager
 from minikafka.broker.runtime.time_slice import TimeSlice
 from minikafka.client.network import retry_log
@@ -127,6 +128,14 @@ def endless_time_slices() -> Iterator[None]:
         patch.setattr(scheduler, "TIME_SLICE_S", math.inf)
         patch.setattr(manager, "MAX_AT_ONCE_S", math.inf)
         patch.setattr(TimeSlice.__init__, "__defaults__", (math.inf,))
+        yield
+
+
+@pytest.fixture(autouse=True, scope="session")
+def own_collector() -> Iterator[None]:
+    """Keep a `minikafka serve` in this process from changing the garbage collector for good."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(node_process, "shorten_collections", lambda: None)
         yield
 
 

@@ -14,7 +14,10 @@ from minikafka.benchmarks.suite import Case, Effort, Suite
 from minikafka.benchmarks.suites import SUITES
 from minikafka.benchmarks.targets import Target
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks read /proc")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks read /proc"),
+]
 
 A, B = Target("A", None), Target("B", None)
 COLD = Effort(warms_up=False)

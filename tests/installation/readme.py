@@ -9,11 +9,11 @@
                  saved under this name, for a worker that runs until it has handled a record
     ```text      directly below a program, the output that it must have
 
-The first block is pasted as a whole, and must end with the output below it. A short `make burst`
-follows. The brokers use their default ports: 9092 to 9094 and 19092 to 19094 must be free.
+The first block is pasted as a whole, and must end with the output below it.
+The brokers use their default ports: 9092 to 9094 and 19092 to 19094 must be free.
 
-At the end, another project installs the clone with pip, and runs the example for pytest in
-docs/testing-with-minikafka.md.
+At the end, a short `make burst` installs the clone for its developers. Another project installs it
+with pip, and runs the example for pytest in docs/testing-with-minikafka.md.
 """
 
 import re
@@ -112,13 +112,33 @@ def start_nodes(commands: list[str], clone: Path) -> list[Terminal]:
     return terminals
 
 
-def check_editable_install(clone: Path) -> None:
+def check_plain_install(clone: Path) -> None:
     """Editors and type checkers search only Python's path, and run no import hook."""
     python = [clone / ".venv/bin/python", "-P"]
     search = "import importlib.machinery as m; print(m.PathFinder.find_spec('minikafka').origin)"
     found = subprocess.check_output([*python, "-c", search], text=True)
-    assert Path(found.strip()).samefile(clone / "__init__.py"), found
+    assert Path(found.strip()).with_name("py.typed").is_file(), found
     assert b"minikafka" in subprocess.check_output([*python, "-m", "minikafka", "--version"])
+
+
+def check_install_by_make(clone: Path) -> None:
+    """Programs and type checkers read the clone itself, and no link leads in a circle."""
+    program = "import minikafka; print(minikafka.__file__)"
+    found = subprocess.check_output([clone / ".venv/bin/python", "-P", "-c", program], text=True)
+    assert Path(found.strip()).samefile(clone / "__init__.py"), found
+    (stubs,) = clone.glob(".venv/lib/python*/site-packages/minikafka-stubs")
+    assert (stubs / "client/producer.py").samefile(clone / "client/producer.py")
+    assert (stubs / "sync.py").samefile(clone / "sync.py")
+    for link in filter(Path.is_symlink, clone.rglob("*")):
+        assert link.resolve() not in link.parents, link
+
+
+def check_make_after_pip(clone: Path) -> None:
+    """`make` notices that pip has replaced its editable install by a copy."""
+    pip = [clone / ".venv/bin/pip", "install", "--quiet", "--disable-pip-version-check"]
+    subprocess.run([*pip, "--no-deps", clone], check=True, timeout=DEADLINE_S)
+    subprocess.run(["make", "install"], cwd=clone, check=True, timeout=DEADLINE_S)
+    check_install_by_make(clone)
 
 
 def follow(text: str, directory: Path) -> None:
@@ -132,8 +152,7 @@ def follow(text: str, directory: Path) -> None:
     assert screen, "the first block has no output"
     output = first.run(f"{{ {screen[1]}}} < /dev/null")
     assert output.endswith(screen[2]), output
-    check_editable_install(directory / "minikafka")
-    first.run('make burst ARGS="--rate 500 --seconds 1"')
+    check_plain_install(directory / "minikafka")
     for kind, block in BLOCK.findall(text, screen.end()):
         if nodes and NODE.match(block):
             nodes[0].start(block.strip(), " ready: ")
@@ -180,6 +199,9 @@ def follow(text: str, directory: Path) -> None:
         first.stop()
     for terminal in nodes:
         terminal.stop()
+    first.run('make burst ARGS="--rate 500 --seconds 1"')
+    check_install_by_make(directory / "minikafka")
+    check_make_after_pip(directory / "minikafka")
     for terminal in (first, second, *nodes):
         terminal.close()
 
@@ -192,6 +214,8 @@ def test_another_project(directory: Path) -> None:
     project = directory / "project"
     project.mkdir()
     (project / "test_orders.py").write_text(program)
+    # What an earlier build has left in the clone must not be installed.
+    (directory / "minikafka/build/lib/minikafka/removed.py").touch()
     python = project / ".venv/bin/python"
     install = [python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "pytest"]
     for command in (
@@ -200,6 +224,8 @@ def test_another_project(directory: Path) -> None:
         [python, "-m", "pytest"],
     ):
         subprocess.run(command, cwd=project, check=True, timeout=DEADLINE_S)
+    (installed,) = project.glob(".venv/lib/python*/site-packages/minikafka")
+    assert not (installed / "removed.py").exists()
 
 
 def main() -> None:

@@ -4,15 +4,26 @@ Two heavy tests at a time would delay each other until nodes miss their heartbea
 of pytest-xdist begins with all of them, and the others take the remaining files.
 """
 
+import re
 import sys
 from collections.abc import Generator
 from fnmatch import fnmatchcase
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 SLOW_FIXTURES = {"broker", "shared_broker", "shared_ui", "kafka_session_broker"}
 """These start a node in a process of its own."""
+
+SLOW_FILE = re.compile(r"^pytestmark = \[?\s*pytest\.mark\.(slow|heavy)\b", re.MULTILINE)
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Keep the quick tier from importing a file of slow tests, which may need the extra `dev`."""
+    if config.getoption("markexpr") != "not slow" or collection_path.suffix != ".py":
+        return None
+    return True if SLOW_FILE.search(collection_path.read_text("utf-8")) else None
 
 
 @pytest.hookimpl(wrapper=True)

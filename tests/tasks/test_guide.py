@@ -21,6 +21,8 @@ from ..support.postgres import running_postgres
 from ..support.tasks_guide import PROGRAMS
 from ..support.waiting import block_until, until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def app(kafka_queues) -> dict:

@@ -13,6 +13,8 @@ from minikafka.tutorials.language import SVG_TEXT
 
 from .notebooks import unix_sockets
 
+pytestmark = pytest.mark.slow
+
 SET_UP = """
 from minikafka.tutorials.kernel import set_up_kernel
 set_up_kernel()
@@ -51,7 +53,6 @@ STOPPED = (
 )
 
 
-@pytest.mark.slow
 def test_an_interrupted_cell_says_so_and_completes_its_import(tmp_path: Path):
     (tmp_path / "slow.py").write_text("from __main__ import stop\nstop()")
     (tmp_path / "endless.py").write_text("from __main__ import stop\nwhile True: stop()")
@@ -69,7 +70,6 @@ def test_an_interrupted_cell_says_so_and_completes_its_import(tmp_path: Path):
     assert printed == [[], *[[f"{INTERRUPTED}\n"]] * len(STOPPED), ["True None\n"]]
 
 
-@pytest.mark.slow
 def test_a_cell_whose_loop_fills_the_memory_gets_a_hint(tmp_path: Path):
     loop = "found = []\nwhile len(found) < 60_000: found.append(b'x' * 10_000)"
     (tmp_path / "my_broker.py").write_text(loop)
@@ -81,7 +81,6 @@ def test_a_cell_whose_loop_fills_the_memory_gets_a_hint(tmp_path: Path):
     assert [each.text.strip() for each in notebook.cells[0].outputs] == [fills_memory(2).summary()]
 
 
-@pytest.mark.slow
 def test_a_korean_notebook_has_its_labels_colours_and_a_sentence_at_the_end(tmp_path: Path):
     sources = [
         SET_UP + "from minikafka.tutorials.workshop import *\nuse_language('ko'); begin_chapter(1)",

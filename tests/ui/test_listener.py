@@ -28,7 +28,7 @@ def test_on_every_interface_the_url_has_the_name_of_this_machine():
 
 def test_a_missing_package_is_named(monkeypatch):
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
-    with pytest.raises(CannotServe, match="pip install aiohttp"):
+    with pytest.raises(CannotServe, match=r"pip .*install .*aiohttp`"):
         Listener("127.0.0.1:0", "--ui")
 
 

@@ -86,6 +86,7 @@ def test_a_malformed_history_exits_with_2_and_names_the_line(
     assert "line 2: process 0" in minikafka("check", str(path)).err
 
 
+@pytest.mark.slow
 def test_a_picture_shows_the_violations(minikafka: Command, tmp_path: Path) -> None:
     picture = tmp_path / "found.png"
     path = write(tmp_path / "h.jsonl", SENDS, READS_LAST, did(2, "poll", reads={"x": [(0, "$c$")]}))
@@ -102,4 +103,4 @@ def test_a_missing_matplotlib_is_reported_before_the_check(
     monkeypatch.setattr("minikafka.tutorials.labs.pictures.can_draw", lambda: False)
     outcome = minikafka("check", write(tmp_path / "h.jsonl", SENDS), "--picture", "found.png")
     assert outcome.status == 1
-    assert "pip install matplotlib" in outcome.err
+    assert "matplotlib`" in outcome.err

@@ -42,7 +42,7 @@ def test_a_missing_matplotlib_is_reported_before_the_run(
     monkeypatch.setattr(pictures, "can_draw", lambda: False)
     outcome = minikafka("lab", "load-levelling", *SMALL, "--results", str(tmp_path))
     assert (outcome.status, outcome.out) == (1, "")
-    assert "pip install matplotlib" in outcome.err
+    assert "matplotlib`" in outcome.err
 
 
 def interrupt(arguments: str, after: str, results: Path) -> str:

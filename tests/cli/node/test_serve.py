@@ -151,5 +151,5 @@ def test_metrics_without_their_package_name_the_command_that_installs_it(tmp_pat
     arguments = ("--listen", "127.0.0.1:0", "--metrics", "127.0.0.1:0", "--data-dir", str(data_dir))
     outcome = run_process("serve", *arguments, PYTHONPATH=str(tmp_path))
     assert outcome.status == 2
-    assert "pip install prometheus-client" in outcome.err
+    assert "prometheus-client`" in outcome.err
     assert not data_dir.exists()

@@ -21,6 +21,8 @@ from minikafka.sync import AdminClient, Producer
 from ...support import effort
 from ...support.waiting import DEADLINE_S
 
+pytestmark = pytest.mark.slow
+
 TOPIC = "buffers"
 PARTITION_COUNT = 3
 

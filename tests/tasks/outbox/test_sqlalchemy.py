@@ -190,7 +190,7 @@ def test_of_two_engines_for_its_database_an_outbox_takes_only_its_own(engine):
 @pytest.mark.parametrize(
     ("url", "is_same"),
     [
-        ("postgresql+asyncpg://other@127.0.0.1:1/shop", True),
+        pytest.param("postgresql+asyncpg://other@127.0.0.1:1/shop", True, marks=pytest.mark.slow),
         ("postgresql+psycopg:///shop?host=127.0.0.1&port=1", True),
         ("postgresql+psycopg://127.0.0.2:1/shop", False),
         ("postgresql+psycopg://127.0.0.1:2/shop", False),
