@@ -13,6 +13,7 @@ from minikafka.cli.failure import FAILED, WRONG_USAGE
 from minikafka.client.admin import PartitionReassignment
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
+from minikafka.testing.cluster import Cluster
 from minikafka.testing.ports import ReservedPorts
 
 from ...support.waiting import block_until
@@ -101,3 +102,45 @@ def test_each_refusal_leads_to_the_next_step_and_no_record_is_lost(minikafka):
         assert brokers(include_fenced_brokers=True) == [1]
         assert [each.value for each in first.records("orders")] == [b"apples"]
         assert [each.name for each in admin.describe_topics()] == ["orders"]
+
+
+@pytest.mark.slow
+def test_no_voter_is_removed_even_if_it_has_stopped(minikafka):
+    with Cluster(node_id=0) as cluster:
+        with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
+            leader_id = admin.describe_quorum().leader_id
+        follower = next(each for each in cluster.voters if each.node_id != leader_id)
+        follower.stop()
+        address = cluster.brokers[leader_id].bootstrap_servers
+        for broker_id in "012":
+            outcome = minikafka("remove-broker", broker_id, "-b", address)
+            assert outcome.status == FAILED
+            assert "voter" in outcome.err
+
+
+@pytest.mark.slow
+def test_a_replica_of_an_internal_topic_counts(minikafka):
+    with (
+        Cluster(nodes=2, voters=1) as cluster,
+        AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin,
+    ):
+        admin.list_group_offsets("billing")  # This creates the topic of the offsets.
+        block_until(lambda: len(admin.describe_topics()) == 1)
+        outcome = minikafka("remove-broker", "2", "-b", cluster.brokers[1].bootstrap_servers)
+        assert outcome.status == FAILED
+        assert "__consumer_offsets" in outcome.err
+
+
+@pytest.mark.slow
+def test_a_move_that_has_started_is_not_suggested_again(minikafka):
+    with (
+        Cluster(voters=1) as cluster,
+        AdminClient(bootstrap_servers=cluster.brokers[1].bootstrap_servers) as admin,
+    ):
+        admin.create_topics([NewTopic("orders", replica_assignments={0: [2]})])
+        cluster.brokers[3].stop()  # A move to this broker cannot end.
+        admin.alter_partition_reassignments({ORDERS: [3]})
+        outcome = minikafka("remove-broker", "2", "-b", cluster.brokers[1].bootstrap_servers)
+        assert outcome.status == FAILED
+        assert "orders-0" in outcome.err
+        assert "--brokers" not in outcome.err
