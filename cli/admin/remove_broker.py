@@ -17,10 +17,11 @@ from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
-from .topic_reassign import current_assignment
+from .topic_reassign import Assignment, current_assignment
 
-ANY_TOPIC: Final = "any-topic"
-"""A name that no ACL is likely to have, so that only an ACL for all topics allows it."""
+NO_LEADER: Final = -1
+ANY_TOPIC: Final = "-any-topic"
+"""An unlikely name, also for a prefix, so that only an ACL for all topics allows it."""
 
 
 @click.command("remove-broker")
@@ -32,6 +33,9 @@ def remove_broker(broker_id: int, bootstrap: Bootstrap) -> None:
     First move its partitions away with `minikafka topic reassign`, and stop it. The command refuses
     a broker that still has replicas or runs, and a voter. It deletes no files, and the broker joins
     the cluster again if you start it.
+
+    With ACLs, you need the permission to describe all topics. The command cannot see the replicas
+    of a topic that an ACL denies to you.
 
     \b
     Examples:
@@ -75,14 +79,20 @@ def refusal(
     """Return why a broker cannot be removed, with the first step that is missing; or None."""
     if broker_id in voters:
         return f"broker {broker_id} is a voter of the metadata quorum, which cannot be removed"
+    if stranded := [
+        TopicPartition(topic.name, each.index)
+        for topic in topics
+        for each in topic.partitions
+        if broker_id in each.replicas and each.leader == NO_LEADER
+    ]:
+        return (
+            f"broker {broker_id} still has {_replicas(stranded)}, which cannot move without a "
+            "leader; first start the brokers that have these replicas, or delete their topics"
+        )
     assignment = current_assignment(topics, moving)
     if kept := [each for each, replicas in assignment.items() if broker_id in replicas]:
-        others = ",".join(str(each) for each in running if each != broker_id)
-        reassign = ["minikafka", "topic", "reassign", "--all", "--brokers", others]
-        return (
-            f"broker {broker_id} still has {_replicas(kept)}; first run "
-            f"`{shell_join([*reassign, *bootstrap.arguments])}`"
-        )
+        step = _how_to_move(broker_id, running, assignment, bootstrap)
+        return f"broker {broker_id} still has {_replicas(kept)}; {step}"
     if leaving := [each for each, move in moving.items() if broker_id in move.removing_replicas]:
         return f"broker {broker_id} still has {_replicas(leaving)}; wait until the move has ended"
     if broker_id in running:
@@ -91,6 +101,20 @@ def refusal(
             "done so"
         )
     return None
+
+
+def _how_to_move(
+    broker_id: int, running: Sequence[int], assignment: Assignment, bootstrap: Bootstrap
+) -> str:
+    others = [each for each in running if each != broker_id]
+    if (needed := max(map(len, assignment.values()))) > len(others):
+        return f"first add or start brokers, because the move needs {needed} besides this one"
+    reassign = ["minikafka", "topic", "reassign", "--all", "--brokers", ",".join(map(str, others))]
+    step = f"first run `{shell_join([*reassign, *bootstrap.arguments])}`"
+    if down := set[int]().union(*assignment.values()) - {broker_id, *running}:
+        ids = ", ".join(map(str, sorted(down)))
+        step += f", which also moves the replicas of the brokers that are down: {ids}"
+    return step
 
 
 def _replicas(partitions: Sequence[TopicPartition]) -> str:

@@ -16,6 +16,7 @@ At the end, a short `make burst` installs the clone for its developers. Another 
 with pip, and runs the example for pytest in docs/testing-with-minikafka.md.
 """
 
+import os
 import re
 import signal
 import subprocess
@@ -134,9 +135,13 @@ def check_install_by_make(clone: Path) -> None:
 
 
 def check_make_after_pip(clone: Path) -> None:
-    """`make` notices that pip has replaced its editable install by a copy."""
+    """`make` notices that pip has replaced its editable install by a copy, which pytest has run."""
     pip = [clone / ".venv/bin/pip", "install", "--quiet", "--disable-pip-version-check"]
-    subprocess.run([*pip, "--no-deps", clone], check=True, timeout=DEADLINE_S)
+    subprocess.run([*pip, clone, "pytest"], check=True, timeout=DEADLINE_S)
+    pytest = [clone / ".venv/bin/pytest", "--version", "--version"]
+    writing = os.environ | {"PYTHONDONTWRITEBYTECODE": ""}
+    subprocess.run(pytest, cwd=clone.parent, env=writing, check=True, timeout=DEADLINE_S)
+    assert any(clone.glob(".venv/lib/python*/site-packages/minikafka/__pycache__/*-pytest-*"))
     subprocess.run(["make", "install"], cwd=clone, check=True, timeout=DEADLINE_S)
     check_install_by_make(clone)
 

@@ -21,9 +21,11 @@ from ...support.waiting import block_until
 ORDERS = TopicPartition("orders", 0)
 
 
-def reason(*replicas, running=(1, 2, 4), moving=None):
+def reason(*replicas, running=(1, 2, 4), moving=None, leader=1):
     """Return why broker 4 is refused, if `orders` has a partition for each list of replicas."""
-    partitions = [SimpleNamespace(index=i, replicas=each) for i, each in enumerate(replicas)]
+    partitions = [
+        SimpleNamespace(index=i, replicas=each, leader=leader) for i, each in enumerate(replicas)
+    ]
     topics = [SimpleNamespace(name="orders", partitions=partitions)]
     return refusal(4, [1], running, topics, moving or {}, Bootstrap("kafka:9092"))
 
@@ -37,6 +39,26 @@ def test_replicas_have_to_move_first_to_the_other_running_brokers_of_this_cluste
     message = reason([1, 2], [1, 4], running=running)
     assert "orders-1" in message
     assert command_in(message) == shlex.split("topic reassign --all --brokers 1,2 -b kafka:9092")
+
+
+def test_a_command_that_would_also_empty_another_broker_says_so():
+    assert reason([4], [3], [5], [1], running=(1, 2)).endswith(": 3, 5")
+    assert reason([4], [1], running=(1, 2)).endswith("`")
+
+
+@pytest.mark.parametrize(("replicas", "running"), [([1, 2, 4], (1, 2, 4)), ([4], (4,))])
+def test_no_move_is_suggested_without_enough_other_brokers(replicas, running):
+    message = reason(replicas, running=running)
+    assert f"needs {len(replicas)} " in message
+    assert "`" not in message
+
+
+@pytest.mark.parametrize("is_moving", [False, True])
+def test_a_partition_without_a_leader_cannot_move(is_moving):
+    move = PartitionReassignment(replicas=(2, 4), adding_replicas=(2,), removing_replicas=(4,))
+    moving = {ORDERS: move} if is_moving else None
+    assert "leader" in reason([2, 4], running=(1, 2), moving=moving, leader=-1)
+    assert reason([3], running=(1, 2), leader=-1) is None
 
 
 def test_replicas_are_counted():
