@@ -26,7 +26,6 @@ from typing import Any, Final, TypeVar
 
 from ...client.administration.remedy import Remedy, add_remedy
 from ...client.blocking.background_loop import background_loop
-from ...client.errors import KafkaTimeout
 from ...client.work.failure_report import describe
 from ...client.work.real_time import monotonic_s
 from ...protocol.acl_command import grant
@@ -35,7 +34,7 @@ from ..cluster import QueueCluster
 from ..formats.names import OUTBOX_PREFIX
 from .database import TESTED, Database
 from .event import Event
-from .event_sender import EventSender, concerns_event, concerns_topic
+from .event_sender import EventSender, concerns_event, concerns_topic, is_timeout
 from .event_store import EventStore, Row
 from .held_back import HeldBack, Lanes
 from .lease import Lease
@@ -171,7 +170,7 @@ class EventRelay:
             if len(rows) == 1:
                 self._hold_back(rows[0], events[0], error)
             else:  # Halving would wait for a timeout ten times.
-                self._limit = 1 if isinstance(error, KafkaTimeout) else len(rows) // 2
+                self._limit = 1 if is_timeout(error) else len(rows) // 2
             return False
         self._undeleted.update(each.id for each in events)
         self._limit = min(2 * self._limit, BATCH_ROWS)

@@ -17,6 +17,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from minikafka import ConfigResource, KafkaTimeout, sync
 from minikafka.client.network import network
+from minikafka.client.produce.accumulator import Accumulator
 from minikafka.client.produce.transactional_sender import TransactionalSender
 from minikafka.django_backend.models import OutboxJob
 from minikafka.tasks import Queue
@@ -212,6 +213,25 @@ def test_a_missing_topic_holds_back_only_its_events(app, caplog, monkeypatch, ha
         broker.create_topic("late", 1)
         block_until(lambda: not relay.sweep() and not app.rows())
         assert firsts(broker, "late") == [1, 2]
+
+
+@on_sqlite
+def test_a_topic_whose_events_expire_holds_back_no_other(app, monkeypatch):
+    def expire_at_once(accumulator, now_ms):
+        for batch in accumulator.batches():
+            if batch.topic == "late" and batch.last_error:
+                batch.deadline_ms = now_ms
+        return expire(accumulator, now_ms)
+
+    expire = Accumulator.expire
+    monkeypatch.setattr(Accumulator, "expire", expire_at_once)
+    with Broker() as broker, Queues(broker), closing(app.service.new_relay()) as relay:
+        for topic in app.topic, "late":
+            broker.create_topic(topic, 1)
+        broker.faults.error("Produce", "NOT_LEADER_OR_FOLLOWER", topic="late", count=None)
+        app.commit_events(1, 2, topic="late"), app.commit_events(3)
+        drain(relay)
+        assert (firsts(broker, app.topic), len(app.rows())) == ([3], 2)
 
 
 def test_too_many_refused_keys_hold_back_their_topic_and_no_other(monkeypatch):
