@@ -1,6 +1,7 @@
 """Fixtures that run a test once for each client that can do what the test asks for."""
 
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -46,8 +47,9 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         metafunc.parametrize(fixture, classes, ids=lambda each: each.name, indirect=True)
 
 
-def _new_client(request: pytest.FixtureRequest, shared_broker: Broker) -> Client:
-    return request.param(shared_broker.bootstrap_servers)
+def _new_client(request: pytest.FixtureRequest, shared_broker: Broker) -> Iterator[Client]:
+    with closing(request.param(shared_broker.bootstrap_servers)) as client:
+        yield client
 
 
 client, writer, reader, admin = (
@@ -57,9 +59,10 @@ client, writer, reader, admin = (
 
 
 @pytest.fixture
-def anybody(shared_broker: Broker) -> AdminClient:
+def anybody(shared_broker: Broker) -> Iterator[AdminClient]:
     """One client, for what a test needs done but is not about."""
-    return ConfluentClient(shared_broker.bootstrap_servers)
+    with closing(ConfluentClient(shared_broker.bootstrap_servers)) as client:
+        yield client
 
 
 @pytest.fixture
@@ -70,9 +73,10 @@ def topic(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture
-def stranger(request: pytest.FixtureRequest, strict_broker: Broker) -> Client:
+def stranger(request: pytest.FixtureRequest, strict_broker: Broker) -> Iterator[Client]:
     """Each client in turn, where topics are not created by asking for them."""
-    return request.param(strict_broker.bootstrap_servers)
+    with closing(request.param(strict_broker.bootstrap_servers)) as client:
+        yield client
 
 
 @pytest.fixture(scope="session")
@@ -90,4 +94,4 @@ def mock_cluster() -> Iterator[str]:
     owner = Producer(options)
     brokers = owner.list_topics(timeout=DEADLINE_S).brokers.values()
     yield ",".join(f"{each.host}:{each.port}" for each in brokers)
-    owner.flush(DEADLINE_S)
+    owner.close()

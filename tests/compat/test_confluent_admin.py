@@ -1,5 +1,6 @@
 """confluent-kafka's AdminClient: each operation on topics, options, records and the cluster."""
 
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -26,9 +27,10 @@ LEFT_OUT = {
 
 
 @pytest.fixture(scope="module")
-def operator(shared_broker: Broker) -> Any:
-    """One admin client: its futures end when it is collected."""
-    return admin.AdminClient({"bootstrap.servers": shared_broker.bootstrap_servers})
+def operator(shared_broker: Broker) -> Iterator[Any]:
+    """One admin client: its futures end when it is closed."""
+    with admin.AdminClient({"bootstrap.servers": shared_broker.bootstrap_servers}) as client:
+        yield client
 
 
 def check_refused(futures: Any, error_code: ErrorCode) -> str:

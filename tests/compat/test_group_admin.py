@@ -28,9 +28,10 @@ def operator(shared_broker: Broker) -> Iterator[AdminClient]:
 
 
 @pytest.fixture(scope="module")
-def foreign(shared_broker: Broker) -> Any:
+def foreign(shared_broker: Broker) -> Iterator[Any]:
     """confluent-kafka's admin client."""
-    return ConfluentClient(shared_broker.bootstrap_servers).admin
+    with ConfluentClient(shared_broker.bootstrap_servers).admin as admin:
+        yield admin
 
 
 @pytest.fixture

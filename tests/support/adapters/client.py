@@ -62,6 +62,9 @@ class Client:
     def __init__(self, bootstrap: str) -> None:
         self.bootstrap = bootstrap
 
+    def close(self) -> None:
+        """Close the connections that it keeps between calls."""
+
     def send(
         self,
         topic: str,

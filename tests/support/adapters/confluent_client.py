@@ -83,6 +83,7 @@ class ConfluentProducer(Producer):
     async def close(self):
         if not self._is_transactional:
             self._producer.flush(self._timeout_s)
+        close_now(self._producer)
 
 
 class ConfluentConsumer(Consumer):
@@ -185,6 +186,7 @@ class ConfluentClient(Library):
                 **given,
             )
         undelivered = producer.flush(DEADLINE_S)
+        close_now(producer)
         if undelivered:
             raise TimeoutError(f"{undelivered} records were not delivered")
         for error in filter(None, errors):
@@ -235,6 +237,10 @@ class ConfluentClient(Library):
         wanted = confluent.TopicPartition(topic, 0, offset)
         return finish(self.admin.delete_records([wanted])).low_watermark
 
+    def close(self):
+        if (opened := vars(self).pop("admin", None)) is not None:
+            opened.__exit__(None, None, None)  # It has no `close`.
+
     @cached_property
     def admin(self) -> Any:
         """Kept, since its futures end when it is collected."""
@@ -253,6 +259,15 @@ def for_librdkafka(options: Mapping[str, Any]) -> dict[str, Any]:
     names = {"fetch.max.wait.ms": "fetch.wait.max.ms", "log.level": "log_level"}
     dotted = {name.replace("_", "."): value for name, value in options.items()}
     return {names.get(name, name): value for name, value in dotted.items() if value is not None}
+
+
+def close_now(producer: Any) -> None:
+    """Close a producer without waiting for its records; a transaction stays open.
+
+    An exception can keep a producer alive, whose threads would then go on connecting to a port.
+    """
+    producer.purge()
+    producer.close()
 
 
 def finish(futures: dict[Any, Any]) -> Any:
