@@ -71,8 +71,10 @@ class Link:
         secret: ClusterSecret | None,
         random: Random,
         logged_errors: dict[Address, str] | None = None,
+        max_idle_s: float = MAX_IDLE_S,
     ) -> None:
         """Links that share `logged_errors` log the same error only once."""
+        self._max_idle_s = max_idle_s
         self._connector = connector
         self._address = address
         self._cluster_id = cluster_id
@@ -164,7 +166,7 @@ class Link:
         """Connect to the other node and check it, unless there is a usable connection."""
         loop = asyncio.get_running_loop()
         if self._connection is not None:
-            is_old = loop.time() > self._used_s + MAX_IDLE_S
+            is_old = loop.time() > self._used_s + self._max_idle_s
             if not (self._connection.is_closed or is_old):
                 return
             self._disconnect()

@@ -32,7 +32,7 @@ from ...protocol.node_proof import ClusterSecret
 from ...protocol.primitives import ProtocolError
 from ...transport.addresses import Address, format_address
 from ...transport.connector import PLAINTEXT, Connector
-from .link import ControllerUnavailable, ForeignCluster, Link, NoAnswerInTime, WrongPeer
+from .link import MAX_IDLE_S, ControllerUnavailable, ForeignCluster, Link, NoAnswerInTime, WrongPeer
 from .messages import (
     RaftFetchRequest,
     RaftFetchResponse,
@@ -57,6 +57,9 @@ PURPOSES: Final[dict[type, str]] = {
 """Class of a request -> purpose of the connection that sends it; "requests" for all others."""
 OF_ONE_CONTROLLER: Final = ("in sync", "forwarded", "requests")
 """The purposes whose requests wait long for the controller; see `Peers.note_leader`."""
+MAX_RAFT_IDLE_S: Final = 5.0
+"""Raft's connections are replaced after so long without use. Their node may have lost its power and
+returned meanwhile, and a new leader resigns before a voter would give up a dead connection."""
 FIND_VOTERS_TIMEOUT_MS = 2000
 FIND_VOTERS_BACKOFF_S = 0.2
 FIND_CLUSTER_BACKOFF_S = 0.05
@@ -344,10 +347,18 @@ class Peers:
         """Return the connection to a voter for this class of requests."""
         key = node_id, PURPOSES.get(request_class, "requests")
         if key not in self._links:
-            self._links[key] = self._link(self.voters[node_id], partial(self._check_peer, node_id))
+            is_of_raft = request_class in (VoteRequest, RaftFetchRequest)
+            max_idle_s = MAX_RAFT_IDLE_S if is_of_raft else MAX_IDLE_S
+            check_peer = partial(self._check_peer, node_id)
+            self._links[key] = self._link(self.voters[node_id], check_peer, max_idle_s)
         return self._links[key]
 
-    def _link(self, address: Address, check_peer: Callable[[Voters], str | None]) -> Link:
+    def _link(
+        self,
+        address: Address,
+        check_peer: Callable[[Voters], str | None],
+        max_idle_s: float = MAX_IDLE_S,
+    ) -> Link:
         connector, secret = self._config.connector, self._config.secret
         return Link(
             connector,
@@ -357,6 +368,7 @@ class Peers:
             secret,
             self._random,
             self._logged_errors,
+            max_idle_s,
         )
 
     def _check_peer(self, node_id: int, response: Voters) -> str | None:
