@@ -43,6 +43,27 @@ async def test_a_producer_asks_nodes_that_it_once_failed_to_reach(world):
         assert await time_of(world, producer.send_and_wait("orders", b"after")) < SILENCE["write"]
 
 
+@pytest.mark.parametrize("session_s", [9, 10, 17])
+def test_a_producer_whose_connections_were_all_busy_soon_learns_of_a_failover(session_s):
+    """Its requests for metadata wait behind records, and it grants each of them twice the time."""
+
+    async def story(world):
+        async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+            await admin.create_topics([NewTopic("orders", 3, 3)])
+        async with Producer(bootstrap_servers=world.bootstrap) as producer:
+            for victim in world.others(world.controller):
+                await asyncio.sleep(5)
+                for partition in range(3):
+                    await producer.send_and_wait("orders", b"before", partition=partition)
+                victim.lose_power()
+                for partition in range(3):
+                    await producer.send("orders", b"during", partition=partition)
+                assert await time_of(world, producer.flush()) < session_s + 2
+                await world.heal()
+
+    assert NetworkWorld(broker_session_timeout_ms=session_s * 1000).play(story) == []
+
+
 @pytest.mark.long_except("0", "12")
 @pytest.mark.parametrize("idle_s", [0, 3, 12])
 def test_an_admin_client_waits_only_once_for_a_node_that_is_cut_off(idle_s):
