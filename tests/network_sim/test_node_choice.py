@@ -1,16 +1,20 @@
 """A client does not stay with a node that is cut off from the others, whatever came before."""
 
 import asyncio
+from random import Random
 
 import pytest
 
-from minikafka import AdminClient, KafkaError, NewTopic, Producer
+from minikafka import AdminClient, KafkaError, KafkaTimeout, NewTopic, Producer
 from minikafka.broker.requests.forwarding import FORWARD_TIMEOUT_S
+from minikafka.client.network.channel import NetworkSettings
+from minikafka.client.network.network import Network
+from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode
 
 from ..support.parts import parts_of
 from .faults import SILENCE
-from .world import NetworkWorld, played
+from .world import CLIENT_HOST, NetworkWorld, played
 
 
 def cut_off(world, machine):
@@ -62,6 +66,39 @@ def test_a_producer_whose_connections_were_all_busy_soon_learns_of_a_failover(se
                 await world.heal()
 
     assert NetworkWorld(broker_session_timeout_ms=session_s * 1000).play(story) == []
+
+
+@pytest.mark.parametrize(
+    ("is_queued", "other", "gives_up"),
+    [(True, "free", True), (True, "silent", False), (True, "busy", False), (False, "free", False)],
+)
+def test_slow_metadata_is_given_up_only_behind_a_request_and_for_a_free_broker(
+    is_queued, other, gives_up
+):
+    """Otherwise a client of slow nodes could drop each response before it arrives."""
+
+    def ask(connection):
+        return connection.submit(MetadataRequest(topics=[]), MetadataResponse, 30_000)
+
+    async def story(world):
+        network = Network(NetworkSettings(bootstrap_servers=(("node-1", 9092),)), Random(1))
+        await network.start()
+        slow, second = [await network.connection(each, 5000) for each in (1, 2)]
+        await asyncio.sleep(1)
+        world.change([(CLIENT_HOST, world.machine(1).host)], delay_s=3)
+        asked = [ask(slow)] if is_queued else []
+        refresh = asyncio.create_task(network._refresh(slow, 10_000))
+        await asyncio.sleep(0.1)
+        if other != "silent":
+            await ask(second)
+        if other == "busy":
+            world.change([(CLIENT_HOST, world.machine(2).host)], delay_s=5)
+            asked.append(ask(second))
+        await asyncio.wait([refresh, *asked])
+        assert isinstance(refresh.exception(), KafkaTimeout if gives_up else type(None))
+        await network.close()
+
+    assert NetworkWorld().play(story) == []
 
 
 @pytest.mark.long_except("0", "12")

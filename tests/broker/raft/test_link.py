@@ -26,7 +26,7 @@ from minikafka.broker.raft.messages import (
     RaftFetchResponse,
     ReplicaKey,
 )
-from minikafka.broker.raft.peers import CannotJoinCluster, Peers, QuorumConfig
+from minikafka.broker.raft.peers import MAX_RAFT_IDLE_S, CannotJoinCluster, Peers, QuorumConfig
 from minikafka.protocol.control import (
     NODE_REQUESTS,
     CreateOffsetsTopic,
@@ -343,6 +343,27 @@ def test_a_heartbeat_to_a_former_controller_ends_with_the_election(leader_id, is
         await peers.send_request(2, Heartbeat(1, 0, 0, False), 500)
         peers.note_leader(2, leader_id)
         assert node.is_closed == is_closed
+
+    run_simulated(test())
+
+
+@pytest.mark.parametrize(
+    ("message", "idle_s"),
+    [
+        (RaftFetchRequest(1, ReplicaKey(1, "d"), EpochAndOffset(0, 0), 0), MAX_RAFT_IDLE_S - 1),
+        (Heartbeat(1, 0, 0, False), MAX_IDLE_S - 1),
+    ],
+)
+def test_a_connection_is_kept_while_it_is_used_often_enough(message: Any, idle_s: float) -> None:
+    """The controller would take the end of a session's connection for a crash."""
+
+    async def test() -> None:
+        node, voters = SlowNode(0), {1: ("h", 1), 2: ("h", 2)}
+        peers = Peers(QuorumConfig(1, voters=voters, connector=node), lambda: "c", Random(1))
+        for _ in range(4):
+            await asyncio.sleep(idle_s)
+            await peers.send_request(2, message, 500)
+        assert node.attempts == 1
 
     run_simulated(test())
 

@@ -53,6 +53,16 @@ def test_no_move_is_suggested_without_enough_other_brokers(replicas, running):
     assert "`" not in message
 
 
+def test_the_partition_with_the_most_replicas_decides_how_many_brokers_a_move_needs():
+    message = reason([4], [1, 2, 4], [1])
+    assert "needs 3 " in message
+    assert "`" not in message
+
+
+def test_broker_0_is_a_leader_like_any_other():
+    assert "reassign" in command_in(reason([0, 4], running=(0, 1, 4), leader=0))
+
+
 @pytest.mark.parametrize("is_moving", [False, True])
 def test_a_partition_without_a_leader_cannot_move(is_moving):
     move = PartitionReassignment(replicas=(2, 4), adding_replicas=(2,), removing_replicas=(4,))

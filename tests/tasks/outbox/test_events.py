@@ -229,9 +229,11 @@ def test_a_topic_whose_events_expire_holds_back_no_other(app, monkeypatch):
         for topic in app.topic, "late":
             broker.create_topic(topic, 1)
         broker.faults.error("Produce", "NOT_LEADER_OR_FOLLOWER", topic="late", count=None)
-        app.commit_events(1, 2, topic="late"), app.commit_events(3)
+        app.commit_events(1, 2, topic="late"), app.commit_events(3, 4)
+        assert relay.sweep()
+        assert relay._limit == 1  # Each halving would wait for the timeout again.
         drain(relay)
-        assert (firsts(broker, app.topic), len(app.rows())) == ([3], 2)
+        assert (firsts(broker, app.topic), len(app.rows())) == ([3, 4], 2)
 
 
 def test_too_many_refused_keys_hold_back_their_topic_and_no_other(monkeypatch):
