@@ -43,10 +43,12 @@ def check(
     random: Random,
     *,
     had_fault: bool = False,
+    is_last: bool = False,
 ) -> None:
     """Start on this disk and check the partition; raises AssertionError, or the error of the start.
 
-    With `had_fault`, the log may contain batches that were rejected.
+    With `had_fault`, the log may contain batches that were rejected. With `is_last`, no power
+    failure follows the start.
     """
     found = _start(image, features)
     content = _read_all(found)
@@ -74,7 +76,7 @@ def check(
             changed = [path for path in changed if not path.endswith((".txnindex", MANIFEST))]
             check_transactions(found)
         assert not changed, f"a second start changes {changed}"
-    elif chance < 0.6 and features.flush == "fsync":
+    elif chance < 0.6 and features.flush == "fsync" and not is_last:
         image = crash(image, Way.NOTHING, random)
         found = _start(image, features)
         again = _read_all(found)

@@ -16,7 +16,7 @@ from typing import Any
 
 from minikafka.broker.config.topic import TopicConfig
 from minikafka.broker.log import checkpoints, last_run, unflushed
-from minikafka.broker.log.files import CorruptLog, StorageError, StorageFailed
+from minikafka.broker.log.files import CorruptLog, OutOfDescriptors, StorageError, StorageFailed
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
 from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.log.topic_partition import TopicPartition
@@ -331,7 +331,11 @@ class LogRun:
         point = partition.log.begin_flush()
         if during is not None:
             during()
-        self._files.flush_now(self._files.shuffled(point.files))
+        files = self._files.shuffled(point.files)
+        try:
+            self._files.flush_now(files)
+        except OutOfDescriptors:  # A node's flush waits for a descriptor.
+            self._files.flush_now(files)
         partition.log.flushed(point)
         self._acknowledge()
 

@@ -104,7 +104,8 @@ def test_a_log_survives_the_failure_of_every_call(fault, flush):
             if not is_new(image, promise, way, flush, each.nth):
                 continue
             try:
-                check(image, promise, way, run.features, random, had_fault=True)
+                # A disk that fails for good cannot record that a flush has failed.
+                check(image, promise, way, run.features, random, had_fault=True, is_last=each.stays)
             except Exception as error:
                 raise AssertionError(f"{each} seed {run.seed} {way}: {error!r}") from error
 

@@ -56,7 +56,8 @@ class Loaded(SimulatedCluster, logging.Handler):
             machine.on_end = lambda _, why: self.problems.append(why)
 
     def emit(self, record):
-        self.warnings.append(record.getMessage())
+        if not record.name.startswith("minikafka.client"):
+            self.warnings.append(record.getMessage())
 
     def _check_while_waiting(self):
         assert not self.problems

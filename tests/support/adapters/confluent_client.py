@@ -83,7 +83,7 @@ class ConfluentProducer(Producer):
     async def close(self):
         if not self._is_transactional:
             self._producer.flush(self._timeout_s)
-        close_now(self._producer)
+        del self._producer  # This ends its threads. Its own `close` would abort a transaction.
 
 
 class ConfluentConsumer(Consumer):
@@ -186,7 +186,7 @@ class ConfluentClient(Library):
                 **given,
             )
         undelivered = producer.flush(DEADLINE_S)
-        close_now(producer)
+        del producer  # The traceback of an error would keep it, and it would go on connecting.
         if undelivered:
             raise TimeoutError(f"{undelivered} records were not delivered")
         for error in filter(None, errors):
@@ -259,15 +259,6 @@ def for_librdkafka(options: Mapping[str, Any]) -> dict[str, Any]:
     names = {"fetch.max.wait.ms": "fetch.wait.max.ms", "log.level": "log_level"}
     dotted = {name.replace("_", "."): value for name, value in options.items()}
     return {names.get(name, name): value for name, value in dotted.items() if value is not None}
-
-
-def close_now(producer: Any) -> None:
-    """Close a producer without waiting for its records; a transaction stays open.
-
-    An exception can keep a producer alive, whose threads would then go on connecting to a port.
-    """
-    producer.purge()
-    producer.close()
 
 
 def finish(futures: dict[Any, Any]) -> Any:
