@@ -8,8 +8,9 @@ from unittest.mock import patch
 
 import pytest
 
-from minikafka import AdminClient, Consumer, KafkaTimeout, NewTopic, Producer
+from minikafka import AdminClient, Consumer, KafkaTimeout, NewTopic, Producer, ShareConsumer
 from minikafka.broker.metrics.other_leaders import OtherLeaders
+from minikafka.broker.share.sessions import ShareSessions
 from minikafka.client.network.channel import NetworkSettings
 from minikafka.client.network.control_plane import ControlLink
 from minikafka.client.network.network import Network
@@ -20,7 +21,7 @@ from minikafka.transport.connector import Connector
 from minikafka.transport.errors import CannotConnect, WrongBroker
 
 from ..support.parts import parts_of
-from .world import NetworkWorld, played
+from .world import CLIENT_HOST, NetworkWorld, played
 
 METADATA = MetadataRequest(topics=[]), MetadataResponse
 
@@ -133,6 +134,56 @@ async def test_brokers_that_share_an_address_are_used(world):
     network = await started_network(world)
     network.metadata.brokers[2] = replace(network.metadata.brokers[2], host="node-3")
     assert (await network.connection(2, 1000)).host == "node-3"
+
+
+@played
+async def test_a_name_that_leads_to_another_broker_costs_a_share_consumer_no_lock(world):
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        await admin.create_topics([NewTopic("orders", replica_assignments={0: [1], 1: [3]})])
+    async with (
+        Producer(bootstrap_servers="node-3:9092") as producer,
+        ShareConsumer("orders", group_id="packing", bootstrap_servers="node-3:9092") as consumer,
+    ):
+
+        async def read(duration_s):
+            records, end_s = [], world.loop.now_s + duration_s
+            while world.loop.now_s < end_s:
+                for fetched in (await consumer.getmany(100)).values():
+                    records += fetched
+                    for each in fetched:
+                        await asyncio.sleep(0.3)
+                        consumer.acknowledge(each)
+            return [each.value for each in records]
+
+        await read(8)
+        world.names.addresses["node-1"] = [world.machine(3).host]
+        world.network.reset(CLIENT_HOST, world.machine(1).host)
+        with patch.object(
+            ShareSessions, "open", autospec=True, side_effect=ShareSessions.open
+        ) as opened:
+            await producer.send("orders", b"pears", partition=1)
+            assert await read(3) == [b"pears"]
+        assert not opened.called  # Broker 3 would end the session that the member has there.
+        world.names.addresses["node-1"] = [world.machine(1).host]
+        await producer.send("orders", b"plums", partition=0)
+        assert await read(5) == [b"plums"]
+
+
+@played
+async def test_a_share_consumer_works_behind_a_proxy_that_changes_the_ids(world):
+    options = {"bootstrap_servers": world.bootstrap}
+    always = property(lambda _: True, lambda *_: None)
+    async with AdminClient(**options) as admin:
+        await admin.create_topics([NewTopic("orders", 3, 3)])
+    with patch.object(Connection, "is_wrong_broker", always, create=True):
+        async with (
+            Producer(**options) as producer,
+            ShareConsumer("orders", group_id="packing", **options) as consumer,
+        ):
+            await consumer.getmany(8000)
+            for partition in range(3):
+                await producer.send("orders", b"pears", partition=partition)
+                assert (await consumer.getone(5000)).partition == partition
 
 
 def forwarded(targets):
