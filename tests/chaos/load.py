@@ -32,14 +32,11 @@ class Load:
         self._is_idempotent = is_idempotent
         self._stop = threading.Event()
         self._crashes: list[str] = []
-        self._threads: dict[threading.Thread, float] = {}
-        """Each thread, with the time that it gets to end."""
+        self._threads: list[threading.Thread] = []
         for name, produce in producers.items():
             self.begin(produce, topic, self.ledgers[name], is_idempotent)
 
-    def begin(
-        self, work: Callable[..., None], *arguments: object, limit_s: float = DEADLINE_S
-    ) -> None:
+    def begin(self, work: Callable[..., None], *arguments: object) -> None:
         """Run `work(bootstrap, *arguments, stop)` in a thread; a Progress argument is watched."""
 
         def run() -> None:
@@ -51,7 +48,7 @@ class Load:
         self._workers |= {each.name: each for each in arguments if isinstance(each, Progress)}
         # librdkafka may never return from a call; the process has to end nevertheless.
         thread = threading.Thread(target=run, daemon=True)
-        self._threads[thread] = limit_s
+        self._threads.append(thread)
         thread.start()
 
     def acknowledged(self) -> int:
@@ -85,8 +82,8 @@ class Load:
         if self._stop.is_set():
             return
         self._stop.set()
-        for thread, limit_s in self._threads.items():
-            thread.join(limit_s)
+        for thread in self._threads:
+            thread.join(DEADLINE_S)
         gc.collect()
 
     def faults(self) -> list[Fault]:

@@ -9,11 +9,11 @@ from functools import partial
 from pathlib import Path
 
 from .cluster_trial import REPLICAS, ClusterTrial
+from .copier_process import copy_in_process
 from .progress import Progress
 from .transactions import (
     COPIERS,
     COPIES,
-    TIMEOUT_S,
     TRANSACTION_TIMEOUT_MS,
     TRANSACTIONS,
     WRITER_TIMEOUT_MS,
@@ -38,12 +38,7 @@ class TransactionTrial(ClusterTrial):
         super().__init__(directory, *options, environment=environment)
         self.transactions = [Transactions(name) for name in WRITERS]
         self.copied = Progress("copiers")
-        """Of the whole group, because one member may make no progress.
-
-        If the group's coordinator was missing in the metadata for a moment, librdkafka 2.10 to 2.16
-        waits for its closed connection in send_offsets_to_transaction, even beyond the timeout
-        (https://github.com/confluentinc/librdkafka/issues/5511).
-        """
+        """Of the whole group, because one member may make no progress; see copier_process.py."""
 
     def figures(self) -> str:
         """Return what was done, in a few words."""
@@ -61,8 +56,11 @@ class TransactionTrial(ClusterTrial):
             errors = self._error_check(client, WRITER_TIMEOUT_MS)
             self.load.begin(write_transactions, client, transactions, errors)
         for name, client in COPIERS.items():
-            errors = self._error_check(client, TRANSACTION_TIMEOUT_MS)
-            self.load.begin(copy, client, name, self.copied, errors, limit_s=TIMEOUT_S)
+            if client == "confluent":
+                self.load.begin(copy_in_process, name, self.copied)
+            else:
+                errors = self._error_check(client, TRANSACTION_TIMEOUT_MS)
+                self.load.begin(copy, client, name, self.copied, errors)
 
     def _error_check(self, client: str, timeout_ms: int) -> ErrorCheck:
         return ErrorCheck(timeout_ms, has_known_fault=partial(self._may_fence, client))
