@@ -11,6 +11,7 @@ from typing import Final
 import click
 
 from ...client.admin import AdminClient, PartitionReassignment, TopicInfo
+from ...client.network.metadata import NO_LEADER
 from ...hosting.system.terminal import shell_join
 from ...protocol.errors import TopicAuthorizationFailed, UnknownTopicOrPartition
 from ...protocol.topic_partition import TopicPartition
@@ -19,7 +20,6 @@ from ..command import Bootstrap
 from ..failure import Failure
 from .topic_reassign import Assignment, current_assignment
 
-NO_LEADER: Final = -1
 ANY_TOPIC: Final = "-any-topic"
 """An unlikely name, also for a prefix, so that only an ACL for all topics allows it."""
 

@@ -123,7 +123,7 @@ def check_plain_install(clone: Path) -> None:
 
 
 def check_install_by_make(clone: Path) -> None:
-    """Programs and type checkers read the clone itself, and no link leads in a circle."""
+    """Programs and type checkers read the clone itself, and no symbolic link forms a loop."""
     program = "import minikafka; print(minikafka.__file__)"
     found = subprocess.check_output([clone / ".venv/bin/python", "-P", "-c", program], text=True)
     assert Path(found.strip()).samefile(clone / "__init__.py"), found

@@ -98,14 +98,15 @@ def test_a_log_survives_the_failure_of_every_call(fault, flush):
             assert each.struck, run.failure
             run.append_once_more()
         assert set(run.refused) <= {ErrorCode.KAFKA_STORAGE_ERROR}
+        # A disk that fails for good cannot record that a flush has failed.
+        is_last = each.stays and "cannot flush" in str(run.failure)
         for way in WAYS:
             image, random = crash(run.disk, way, Random(each.nth)), Random(each.nth)
             promise = run.history.promise()
             if not is_new(image, promise, way, flush, each.nth):
                 continue
             try:
-                # A disk that fails for good cannot record that a flush has failed.
-                check(image, promise, way, run.features, random, had_fault=True, is_last=each.stays)
+                check(image, promise, way, run.features, random, had_fault=True, is_last=is_last)
             except Exception as error:
                 raise AssertionError(f"{each} seed {run.seed} {way}: {error!r}") from error
 

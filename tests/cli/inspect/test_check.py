@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.history.event import Event, format_event
+from minikafka.hosting.installation import how_to_install
 
 from ...history.scenes import Row, did, history
 from ...support.commands import Command
@@ -103,4 +104,4 @@ def test_a_missing_matplotlib_is_reported_before_the_check(
     monkeypatch.setattr("minikafka.tutorials.labs.pictures.can_draw", lambda: False)
     outcome = minikafka("check", write(tmp_path / "h.jsonl", SENDS), "--picture", "found.png")
     assert outcome.status == 1
-    assert "matplotlib`" in outcome.err
+    assert how_to_install("matplotlib") in outcome.err

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.hosting.installation import how_to_install
 from minikafka.tutorials.labs import lessons, pictures
 from minikafka.tutorials.labs.cell import Load
 from minikafka.tutorials.labs.workers import Trial, outputs
@@ -42,7 +43,7 @@ def test_a_missing_matplotlib_is_reported_before_the_run(
     monkeypatch.setattr(pictures, "can_draw", lambda: False)
     outcome = minikafka("lab", "load-levelling", *SMALL, "--results", str(tmp_path))
     assert (outcome.status, outcome.out) == (1, "")
-    assert "matplotlib`" in outcome.err
+    assert how_to_install("matplotlib") in outcome.err
 
 
 def interrupt(arguments: str, after: str, results: Path) -> str:

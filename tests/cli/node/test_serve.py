@@ -12,6 +12,7 @@ import pytest
 
 from minikafka.broker.log.files import Files
 from minikafka.broker.node.data_dir import LOCK_FILE
+from minikafka.hosting.installation import how_to_install
 from minikafka.testing.broker import Broker
 
 from ...support.commands import Command, run_process
@@ -151,5 +152,5 @@ def test_metrics_without_their_package_name_the_command_that_installs_it(tmp_pat
     arguments = ("--listen", "127.0.0.1:0", "--metrics", "127.0.0.1:0", "--data-dir", str(data_dir))
     outcome = run_process("serve", *arguments, PYTHONPATH=str(tmp_path))
     assert outcome.status == 2
-    assert "prometheus-client`" in outcome.err
+    assert how_to_install("prometheus-client") in outcome.err
     assert not data_dir.exists()
