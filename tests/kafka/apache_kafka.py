@@ -69,11 +69,13 @@ class ApacheKafka:
         *,
         is_secure: bool = False,
         more_listeners: Sequence[str] = (),
+        joins: "ApacheKafka | None" = None,
         **settings: str,
     ) -> None:
         """`settings` are added to its server.properties, with underscores for dots.
 
-        `is_secure` adds the listeners of `secure`, and an authorizer.
+        `is_secure` adds the listeners of `secure`, and an authorizer. A node that `joins` another
+        one is only a broker, and has the id 2.
         """
         self._java = java
         self._ports = ReservedPorts(2)  # Kept for the next start.
@@ -82,7 +84,11 @@ class ApacheKafka:
         self.log_file = directory / "output.txt"
         self._properties = directory / "server.properties"
         self.data_dir.mkdir(parents=True)
-        listeners = [f"PLAINTEXT://{self.bootstrap_servers}", f"CONTROLLER://{controller}"]
+        self._voters: str = joins._voters if joins else f"1@{controller}"
+        node_id = "2" if joins else "1"
+        listeners = [f"PLAINTEXT://{self.bootstrap_servers}"]
+        if not joins:
+            listeners.append(f"CONTROLLER://{controller}")
         listeners += more_listeners
         if is_secure:
             self.secure = SecureListeners(directory)
@@ -90,14 +96,14 @@ class ApacheKafka:
             settings |= self.secure.settings()
         _write_properties(
             self.data_dir / "meta.properties",
-            {"version": "1", "cluster.id": "bWluaWthZmthLXRlc3RzIQ", "node.id": "1"},
+            {"version": "1", "cluster.id": "bWluaWthZmthLXRlc3RzIQ", "node.id": node_id},
         )
         _write_properties(
             self._properties,
             {
-                "process.roles": "broker,controller",
-                "node.id": "1",
-                "controller.quorum.voters": f"1@{controller}",
+                "process.roles": "broker" if joins else "broker,controller",
+                "node.id": node_id,
+                "controller.quorum.voters": self._voters,
                 "controller.listener.names": "CONTROLLER",
                 "listeners": ",".join(listeners),
                 "log.dirs": str(self.data_dir),
