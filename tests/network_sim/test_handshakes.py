@@ -4,6 +4,7 @@ import asyncio
 import logging
 from contextlib import suppress
 from dataclasses import replace
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
@@ -15,6 +16,8 @@ from minikafka.client.network.channel import NetworkSettings
 from minikafka.client.network.control_plane import ControlLink
 from minikafka.client.network.network import Network
 from minikafka.client.network.reaching import reach_cluster
+from minikafka.client.network.retry_log import RetryLog
+from minikafka.client.share.fetcher import ShareFetcher
 from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.transport.connection import BrokerIdentity, Connection
 from minikafka.transport.connector import Connector
@@ -158,24 +161,47 @@ async def test_a_name_that_leads_to_another_broker_costs_a_share_consumer_no_loc
         await read(8)
         world.names.addresses["node-1"] = [world.machine(3).host]
         world.network.reset(CLIENT_HOST, world.machine(1).host)
-        with patch.object(
-            ShareSessions, "open", autospec=True, side_effect=ShareSessions.open
-        ) as opened:
+        with (
+            patch.object(
+                ShareSessions, "open", autospec=True, side_effect=ShareSessions.open
+            ) as opened,
+            patch.object(RetryLog, "note") as noted,
+        ):
             await producer.send("orders", b"pears", partition=1)
             assert await read(3) == [b"pears"]
         assert not opened.called  # Broker 3 would end the session that the member has there.
+        assert ("ShareFetch", "broker 1") in {each.args[:2] for each in noted.mock_calls}
         world.names.addresses["node-1"] = [world.machine(1).host]
         await producer.send("orders", b"plums", partition=0)
         assert await read(5) == [b"plums"]
 
 
+@pytest.mark.parametrize(
+    ("differences", "is_same_broker"),
+    [
+        ({}, True),
+        ({"address": "node-3:9093"}, False),
+        ({"ip_addresses": ["10.0.0.2"]}, False),
+        ({"is_closed": True}, False),
+        ({"is_wrong_broker": True}, False),
+    ],
+)
+def test_only_an_open_session_with_the_right_broker_at_that_address_prevents_another(
+    differences, is_same_broker
+):
+    wrong = SimpleNamespace(address="node-1:9092", ip_addresses=["::3", "10.0.0.3"])
+    right = {"address": "node-3:9092", "ip_addresses": ["10.0.0.3"]}
+    other = SimpleNamespace(**right | {"is_closed": False, "is_wrong_broker": False} | differences)
+    fetcher = SimpleNamespace(_leaders={3: SimpleNamespace(connection=other)})
+    assert ShareFetcher._has_session_at(fetcher, wrong) == is_same_broker
+
+
 @played
 async def test_a_share_consumer_works_behind_a_proxy_that_changes_the_ids(world):
     options = {"bootstrap_servers": world.bootstrap}
-    always = property(lambda _: True, lambda *_: None)
     async with AdminClient(**options) as admin:
         await admin.create_topics([NewTopic("orders", 3, 3)])
-    with patch.object(Connection, "is_wrong_broker", always, create=True):
+    with patch.object(Network, "_identity", return_value=BrokerIdentity("proxy", 102)):
         async with (
             Producer(**options) as producer,
             ShareConsumer("orders", group_id="packing", **options) as consumer,
