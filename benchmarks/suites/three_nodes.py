@@ -18,6 +18,8 @@ from ..targets import KAFKA, MINIKAFKA, Setup
 TOPIC_PARTITIONS: Final = 1_000
 FIRST_WRITE_S: Final = 290.0
 """On two cores, Kafka can need minutes for a new topic beside thousands of partitions."""
+IDLE_S: Final = 5.0
+"""The interval of a node's checkpoints, which take most of its CPU time while it is idle."""
 
 
 def _beside_idle(topics: int, cluster: Cluster, effort: Effort) -> Rounds:
@@ -36,7 +38,7 @@ def _beside_idle(topics: int, cluster: Cluster, effort: Effort) -> Rounds:
         for figures in latencies:
             time.sleep(effort.seconds(0.5))
             with cluster.meter() as idle:
-                time.sleep(effort.seconds(2))
+                time.sleep(effort.seconds(IDLE_S))
             share = idle.cpu_s / idle.seconds / len(cluster.nodes)
             yield figures | {"then an idle node, % of a core": share * 100}
 
