@@ -33,6 +33,12 @@ def empty_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ApacheKafk
     yield from _running(tmp_path_factory.mktemp("empty-kafka"))
 
 
+@pytest.fixture
+def second_broker(empty_kafka: ApacheKafka, tmp_path: Path) -> Iterator[ApacheKafka]:
+    """Broker 2 in the cluster of `empty_kafka`."""
+    yield from _running(tmp_path, joins=empty_kafka)
+
+
 @pytest.fixture(scope="package")
 def kafka_tools() -> Iterator[KafkaTools]:
     """Apache Kafka's consumer and DumpLogSegments."""

@@ -97,6 +97,33 @@ def test_an_id_is_a_number_that_fits_in_a_request(minikafka, closed_address, tex
     assert minikafka("remove-broker", text, "-b", closed_address).status == WRONG_USAGE
 
 
+def broker_ids(admin, **options):
+    return sorted(each.id for each in admin.describe_cluster(**options).brokers)
+
+
+def follow_refusals(minikafka, admin, servers, stop_second):
+    """Remove broker 2 from a cluster whose voter is broker 1, by doing what each refusal says."""
+
+    def remove(broker_id):
+        return minikafka("remove-broker", str(broker_id), "-b", servers)
+
+    def refused(broker_id):
+        outcome = remove(broker_id)
+        assert (outcome.status, outcome.out) == (FAILED, "")
+        assert broker_ids(admin, include_fenced_brokers=True) == [1, 2]
+        return outcome.err
+
+    assert "voter" in refused(1)
+    assert "9" in refused(9)
+    assert minikafka(*command_in(refused(2))).status == 0
+    assert "stop" in refused(2)
+
+    stop_second()
+    block_until(lambda: broker_ids(admin) == [1])
+    outcome = remove(2)
+    assert (outcome.status, outcome.out) == (0, "removed broker 2\n")
+
+
 @pytest.mark.slow
 def test_each_refusal_leads_to_the_next_step_and_no_record_is_lost(minikafka):
     ports = ReservedPorts(1)
@@ -106,32 +133,11 @@ def test_each_refusal_leads_to_the_next_step_and_no_record_is_lost(minikafka):
         Broker("--join", control, node_id=2) as second,
         AdminClient(bootstrap_servers=first.bootstrap_servers) as admin,
     ):
-
-        def remove(broker_id):
-            return minikafka("remove-broker", str(broker_id), "-b", first.bootstrap_servers)
-
-        def brokers(**options):
-            return [each.id for each in admin.describe_cluster(**options).brokers]
-
-        def refused(broker_id):
-            outcome = remove(broker_id)
-            assert (outcome.status, outcome.out) == (FAILED, "")
-            assert brokers(include_fenced_brokers=True) == [1, 2]
-            return outcome.err
-
-        block_until(lambda: brokers() == [1, 2])
+        block_until(lambda: broker_ids(admin) == [1, 2])
         admin.create_topics([NewTopic("orders", replica_assignments={0: [2]})])
         first.produce("orders", b"apples")
-        assert "voter" in refused(1)
-        assert "9" in refused(9)
-        assert minikafka(*command_in(refused(2))).status == 0
-        assert "stop" in refused(2)
-
-        second.stop()
-        block_until(lambda: brokers() == [1])
-        outcome = remove(2)
-        assert (outcome.status, outcome.out) == (0, "removed broker 2\n")
-        assert brokers(include_fenced_brokers=True) == [1]
+        follow_refusals(minikafka, admin, first.bootstrap_servers, second.stop)
+        assert broker_ids(admin, include_fenced_brokers=True) == [1]
         assert [each.value for each in first.records("orders")] == [b"apples"]
         assert [each.name for each in admin.describe_topics()] == ["orders"]
 

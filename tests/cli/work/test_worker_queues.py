@@ -238,6 +238,7 @@ def test_a_job_that_kills_its_worker_becomes_a_dead_letter(app, start: Start, qu
     block_until(lambda: queues.enqueued(app.mail) == [])  # A job may have waited behind it.
     assert worker.stop() == 0
     assert [each.value for each in queues.dead_letters(app.mail)] == [killer.envelope]
+    assert queues.enqueued(app.mail) == []
 
 
 @pytest.mark.long
