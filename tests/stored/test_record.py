@@ -22,6 +22,7 @@ def surface_with(*options: str) -> str:
 
 def store(stored: Path, surface: str, *versions: str) -> None:
     (stored / "surface.json").write_text(surface)
+    (stored / "intended_breaks.txt").touch()
     for version in versions:
         (stored / version).mkdir()
         (stored / version / "manifest.json").touch()
@@ -58,6 +59,14 @@ def test_the_surface_of_the_highest_version_is_kept_unless_it_breaks_the_other(t
         surface_to_keep("0.9.1", more, tmp_path)
 
 
+def test_a_release_may_break_only_what_is_listed_as_intended(tmp_path):
+    store(tmp_path, surface_with("a.ms", "b.ms"), "0.9.0")
+    (tmp_path / "intended_breaks.txt").write_text("a.ms: removed\n")
+    assert surface_to_keep("0.10.0", surface_with("b.ms"), tmp_path) == surface_with("b.ms")
+    with pytest.raises(CannotRecord, match=r"0\.9\.0:\n  b\.ms: removed$"):
+        surface_to_keep("0.10.0", surface_with(), tmp_path)
+
+
 def test_an_archive_has_only_data_directories_without_owners_and_random_bytes(tmp_path):
     for name in ("a/meta.properties", "a/reserved-space", "b/meta.properties", "cache/file"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -77,7 +86,8 @@ def test_a_refused_release_leaves_no_files(tmp_path):
     store(tmp_path, surface_with("removed.ms"), "0.1.0")
     with pytest.raises(CannotRecord, match=r"removed\.ms"):
         record(commit_of(LATEST), tmp_path)
-    assert {each.name for each in tmp_path.iterdir()} == {"0.1.0", "surface.json"}
+    names = {each.name for each in tmp_path.iterdir()}
+    assert names == {"0.1.0", "surface.json", "intended_breaks.txt"}
     assert (tmp_path / "surface.json").read_text() == surface_with("removed.ms")
 
 

@@ -9,7 +9,7 @@ from copy import deepcopy
 import pytest
 
 from ..support.checkout import ROOT
-from ..support.releases import STORED
+from ..support.releases import STORED, intended_breaks
 from .surface import MODULES, NAMES, Surface, breaks
 
 IMPORT = re.compile(r"from (minikafka[\w.]*) import (\([^)]*|[\w, ]+)")
@@ -22,8 +22,9 @@ def now() -> Surface:
     return json.loads(subprocess.check_output(command, cwd=ROOT))
 
 
-def test_nothing_public_is_removed_or_changed(now):
-    assert list(breaks(json.loads((STORED / "surface.json").read_text()), now)) == []
+def test_nothing_public_is_removed_or_changed_by_accident(now):
+    recorded = json.loads((STORED / "surface.json").read_text())
+    assert set(breaks(recorded, now)) == intended_breaks(STORED)
 
 
 def test_every_import_that_the_docs_teach_is_public(now):

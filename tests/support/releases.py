@@ -29,6 +29,11 @@ def releases_since(first: str) -> list[str]:
     return RELEASES[RELEASES.index(first) :]
 
 
+def intended_breaks(stored: Path) -> set[str]:
+    """Return the differences from the recorded surface for which the changelog has a step."""
+    return set((stored / "intended_breaks.txt").read_text().splitlines())
+
+
 def commit_of(release: str) -> str:
     """Return the commit of a release; skips the test in a checkout that lacks it."""
     commit = (STORED / release / "commit").read_text().strip()

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from ...support.checkout import ROOT
-from ...support.releases import export, recorded_in, version_key
+from ...support.releases import export, intended_breaks, recorded_in, version_key
 from ..surface import breaks
 from .nodes import record_nodes
 from .queues import record_queues
@@ -59,7 +59,8 @@ def surface_to_keep(version: str, surface: str, stored: Path) -> str:
     """Return the newer of this and the stored surface; CannotRecord if it breaks the older one."""
     surfaces = {recorded_in(stored)[-1]: (stored / "surface.json").read_text(), version: surface}
     older, newer = sorted(surfaces, key=version_key)  # A fix for an old version may come later.
-    if broken := list(breaks(json.loads(surfaces[older]), json.loads(surfaces[newer]))):
+    found = breaks(json.loads(surfaces[older]), json.loads(surfaces[newer]))
+    if broken := sorted(set(found) - intended_breaks(stored)):
         raise CannotRecord("\n  ".join([f"{newer} breaks programs of {older}:", *broken]))
     return surfaces[newer]
 
