@@ -19,7 +19,8 @@ growth, come on top.
 A batch gets the next sequence number of its partition when it is taken for the first time (KIP-98).
 It is encoded then, and every retry sends the same bytes with the same producer id, epoch and
 sequence number: so the broker recognises a batch that it already has. Only a batch that the broker
-has certainly not written can get another number.
+has certainly not written can get another number. The refusal of a former leader does not show
+that: see `network/former_leaders.py`.
 
 A broker remembers five batches of a producer, and accepts any first number from a producer that it
 does not know. Two rules make that safe:
@@ -79,6 +80,7 @@ from typing import Any, Final
 
 from ...protocol.batch import MAX_SEQUENCE, BatchHeader, read_header, write_header
 from ...protocol.errors import KafkaError
+from ...protocol.primitives import NO_EPOCH
 from ...protocol.records import BatchBuilder, RecordHeader, iterate
 from ...protocol.topic_partition import TopicPartition
 from ..record import RecordMetadata
@@ -143,6 +145,7 @@ class ProducerBatch:
         "is_too_large",
         "last_error",
         "leader",
+        "leader_epoch",
         "ordinal",
         "partition",
         "retry_at_ms",
@@ -178,6 +181,8 @@ class ProducerBatch:
         self.retry_at_ms = now_ms
         self.leader: int | None = None
         """The broker that it was last sent to."""
+        self.leader_epoch = NO_EPOCH
+        """The leader epoch that the producer knew at that time."""
         self.last_error: KafkaError | None = None
         """The error of the last attempt."""
         self.is_in_doubt = False

@@ -1,0 +1,107 @@
+"""A node that has a successor, but still has its lease, misleads no client."""
+
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from minikafka import Consumer, KafkaTimeout, NewTopic, Producer
+
+from ..support.parts import parts_of
+from .machine import Machine
+from .three_nodes import ThreeNodes
+
+
+class FormerLeader(ThreeNodes):
+    """The controller, `old`, leads `orders`. After `replace`, `new` does so too."""
+
+    old: Machine
+    new: Machine
+
+    async def create(self) -> None:
+        self.old = self.controller
+        self.new, third = self.others(self.old)
+        ids = [each.config.node_id for each in (self.old, self.new, third)]
+        await self.admin.create_topics([NewTopic("orders", replica_assignments={0: ids})])
+        await self.until(lambda: self.leads(self.old))
+
+    def leads(self, machine: Machine) -> bool:
+        partition = parts_of(machine.node).replicas.find("orders", 0)
+        return partition is not None and partition.is_leader
+
+    async def replace(self) -> None:
+        for each in self.others(self.old):
+            self.loop.network.cut(self.old.host, each.host)
+            self.loop.network.cut(each.host, self.old.host)
+        await self.until(lambda: self.leads(self.new))
+
+    def new_producer(self, **options) -> Producer:
+        return Producer(
+            bootstrap_servers=self.bootstrap,
+            random=Random(1),
+            wall_clock=lambda: self.now_ms / 1000,
+            **options,
+        )
+
+    def mislead(self, network) -> None:
+        """Give a client the former leader's metadata, as a refresh after an outage may."""
+        assert self.leads(self.old)
+        topics = network.metadata.topics
+        known = topics["orders"]
+        stale = replace(known.partitions[0], leader=self.old.config.node_id, leader_epoch=0)
+        topics["orders"] = replace(known, partitions=(stale,))
+        for each in network._connections():
+            each.abort("an outage")
+
+    async def stored(self) -> list[bytes]:
+        self.loop.network.heal_all()
+        await self.until(lambda: self.is_in_sync and not self.leads(self.old))
+        values = []
+        options = {"bootstrap_servers": self.bootstrap, "auto_offset_reset": "earliest"}
+        async with Consumer("orders", **options) as consumer:
+            while batches := await consumer.getmany(timeout_ms=3000):
+                values += [each.value for records in batches.values() for each in records]
+        return values
+
+
+async def write_in_doubt(nodes: FormerLeader, producer: Producer):
+    """Return the delivery of a record that only the successor has, and whose response is lost."""
+    await producer.send_and_wait("orders", b"before")
+    await nodes.replace()
+    network = producer._running.network
+    while network.metadata.leader("orders", 0) != nodes.new.config.node_id:
+        await network.refresh(5000)
+    await producer.send_and_wait("orders", b"acknowledged")
+    nodes.loop.network.cut(nodes.new.host, "127.0.2.1")
+    delivery = await producer.send("orders", b"in doubt")
+    await nodes.until(lambda: nodes.replica(nodes.new.config.node_id).high_watermark == 3)
+    for each in nodes.others(nodes.old):
+        nodes.loop.network.cut(each.host, "127.0.2.1")
+    nodes.mislead(network)
+    return delivery
+
+
+def test_a_batch_keeps_its_number_when_a_former_leader_refuses_it():
+    async def test(nodes: FormerLeader) -> None:
+        await nodes.create()
+        delivery = await write_in_doubt(nodes, nodes.producer)
+        await nodes.until(lambda: nodes.replica(nodes.old.config.node_id).counters.refused_batches)
+        for each in nodes.others(nodes.old):
+            nodes.loop.network.heal(each.host, "127.0.2.1")
+        assert (await delivery).offset == 2
+        assert await nodes.stored() == [b"before", b"acknowledged", b"in doubt"]
+
+    FormerLeader().run(test)
+
+
+def test_a_batch_may_have_been_written_if_only_a_former_leader_responds():
+    async def test(nodes: FormerLeader) -> None:
+        await nodes.create()
+        options = {"delivery_timeout_ms": 10_000, "request_timeout_ms": 5000}
+        async with nodes.new_producer(**options) as producer:
+            delivery = await write_in_doubt(nodes, producer)
+            with pytest.raises(KafkaTimeout, match="may have been written"):
+                await delivery
+        assert nodes.replica(nodes.old.config.node_id).log.log_end_offset == 1
+
+    FormerLeader().run(test)
