@@ -95,7 +95,7 @@ class RaftDriver:
         """Called when the leader, the epoch or this node's state changed."""
         self.on_failure: Callable[[Exception], None] = _raise
         self.write_error: StorageError | None = None
-        """The error of the last write if the disk was full, else None."""
+        """The error of a write on a full disk, until one succeeds or none is needed any more."""
         self.me = me
         self.state = state
         self._log = log
@@ -380,8 +380,19 @@ class RaftDriver:
             self._handle(partial(raft.request_failed, effect.number))
         else:
             if response is not None:
+                if self._has_nothing_to_store(response):
+                    self.write_error = None  # A failed vote, for example, is never repeated.
                 event = partial(raft.receive_response, effect.number, response)
                 self._handle_message(response, event)
+
+    def _has_nothing_to_store(self, response: Response) -> bool:
+        """Return whether this is the leader's response that this node has its whole log."""
+        return (
+            isinstance(response, RaftFetchResponse)
+            and (response.epoch, response.leader_id) == (self.epoch, response.sender.node_id)
+            and not response.batches
+            and response.diverging is None
+        )
 
     def _respond(
         self, handle: "asyncio.Future[Response]", response: Response, read: tuple[int, int] | None

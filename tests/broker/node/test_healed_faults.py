@@ -1,0 +1,56 @@
+"""A fault that has ended leaves nothing behind, also while the metadata does not change."""
+
+import asyncio
+
+import pytest
+
+from minikafka.broker.raft.messages import EpochAndOffset, VoteRequest
+from minikafka.client.admin import NewTopic
+
+from ...sim.machine import Machine
+from ...sim.three_nodes import ThreeNodes
+from ...support.parts import parts_of
+
+pytestmark = pytest.mark.slow
+
+
+def controller_of(machine: Machine):
+    return parts_of(machine.node).controller
+
+
+def by_role(nodes: ThreeNodes) -> list[Machine]:
+    """Return the machine of the active controller, and then the other two."""
+    return sorted(nodes.machines, key=lambda each: not controller_of(each).is_active)
+
+
+async def create(nodes: ThreeNodes, name: str, *replicas: Machine) -> None:
+    ids = [each.config.node_id for each in replicas]
+    await nodes.admin.create_topics([NewTopic(name, replica_assignments={0: ids})])
+
+
+def test_groups_commit_again_after_a_full_disk_has_failed_a_pre_vote():
+    async def test(nodes):
+        active, full, other = by_role(nodes)
+        await create(nodes, "orders", full, other, active)
+        await create(nodes, "__consumer_offsets", full, other, active)
+        await nodes.admin.alter_group_offsets("kitchen", {("orders", 0): 1})
+        await asyncio.sleep(2)
+        quorum, epoch = controller_of(full).quorum, controller_of(full).epoch
+        end_offset = quorum.end_offset
+        other.pause()  # Otherwise, the two would elect another controller.
+        active.pause()
+        full.fill_disk(is_full=True)
+        await nodes.until(lambda: not quorum.has_leader)
+        end = EpochAndOffset(epoch, end_offset)
+        request = VoteRequest(epoch, controller_of(other).quorum.me, end, True)
+        full.process.create_task(quorum.handle_request(request))
+        await nodes.until(lambda: quorum.write_error is not None)
+        active.resume()
+        await nodes.until(lambda: quorum.has_leader)
+        other.resume()
+        full.fill_disk(is_full=False)
+        async with asyncio.timeout(5):
+            await nodes.admin.alter_group_offsets("kitchen", {("orders", 0): 2})
+        assert (quorum.epoch, quorum.end_offset) == (epoch, end_offset)
+
+    ThreeNodes(offsets_topic_num_partitions=1).run(test)
