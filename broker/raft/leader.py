@@ -19,6 +19,7 @@ These tables have only the other voters; the leader counts as one more.
 
 from collections import deque
 from collections.abc import Iterable
+from math import inf
 from typing import Any
 
 from ...protocol.lazy_dataclass import dataclass
@@ -38,7 +39,7 @@ from .records import ControllerElected
 from .timeouts import DEFAULT_TIMEOUTS, Timeouts
 
 HANDOVER_PERIODS = 10
-"""A leader with a full disk lets the others elect a leader in one of this many periods."""
+"""A failed write starts a handover, but in at most one of this many periods of that length."""
 PROGRESS_RETENTION_MS = 300_000
 """Nodes that have not fetched for this time are no longer reported, as in Kafka."""
 MAX_DELAYED_FETCHES = 1000
@@ -108,8 +109,8 @@ class Leader:
         self._delayed: dict[ReplicaKey, DelayedFetch] = {}
         self._queued: list[tuple[Any, tuple[Any, ...]]] = []
         self._pending: deque[tuple[Any, int]] = deque()
-        self._full_since_ms: int | None = None
-        """The time of the first failed write since the last successful one; None without any."""
+        self._handover_began_ms: float = -inf
+        """When the last handover began, unless a write has succeeded since."""
         self._sent_away: set[int] = set()
         """The voters whose last fetch response named no leader, because of a handover."""
 
@@ -155,7 +156,7 @@ class Leader:
 
     def appended(self, batches: tuple[Batch, ...], now_ms: int) -> list[Effect]:
         """Commit what a majority has, and respond to waiting fetches: `batches` are on disk."""
-        self._full_since_ms = None
+        self._handover_began_ms = -inf
         before = self._log.voters
         self._log.append(batches)
         for voter_id, directory_id in before.items() - self._log.voters.items():
@@ -166,8 +167,8 @@ class Leader:
 
     def write_failed(self, now_ms: int) -> list[Effect]:
         """Return NOT_WRITTEN for the proposals of the last write, because the disk is full."""
-        if self._full_since_ms is None:
-            self._full_since_ms = now_ms
+        if now_ms >= self._handover_began_ms + HANDOVER_PERIODS * self._timeouts.handover_ms:
+            self._handover_began_ms = now_ms
         effects: list[Effect] = []
         while self._pending and self._pending[-1][1] > self._log.end.offset:
             handle, _ = self._pending.pop()
@@ -184,7 +185,7 @@ class Leader:
             return [SendResponse(handle, RaftFetchResponse(self._epoch, self._me, NO_NODE))]
         if is_voter:
             self._note_fetch(sender.node_id, now_ms)
-            if self._is_handing_over(now_ms):
+            if now_ms < self._handover_began_ms + self._timeouts.handover_ms:
                 self._sent_away.add(sender.node_id)
                 return [SendResponse(handle, RaftFetchResponse(self._epoch, self._me, NO_NODE))]
             self._sent_away.discard(sender.node_id)
@@ -255,12 +256,6 @@ class Leader:
         self._owed_fetches[voter_id] = max(self._owed_fetches[voter_id] - 1, 0)
         self._last_fetch_ms[voter_id] = now_ms
         self.followers.add(voter_id)
-
-    def _is_handing_over(self, now_ms: int) -> bool:
-        if self._full_since_ms is None:
-            return False
-        period = (now_ms - self._full_since_ms) // self._timeouts.handover_ms
-        return period % HANDOVER_PERIODS == 0
 
     def _record_progress(self, node: ReplicaKey, end_offset: int, now_ms: int) -> None:
         leader_end_offset = self._log.end.offset

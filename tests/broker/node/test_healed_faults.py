@@ -6,6 +6,7 @@ import pytest
 
 from minikafka.broker.raft.messages import EpochAndOffset, VoteRequest
 from minikafka.client.admin import NewTopic
+from minikafka.client.errors import KafkaError
 
 from ...sim.machine import Machine
 from ...sim.three_nodes import ThreeNodes
@@ -54,3 +55,21 @@ def test_groups_commit_again_after_a_full_disk_has_failed_a_pre_vote():
         assert (quorum.epoch, quorum.end_offset) == (epoch, end_offset)
 
     ThreeNodes(offsets_topic_num_partitions=1).run(test)
+
+
+def test_a_controller_stays_after_all_disks_were_full():
+    async def test(nodes):
+        active = controller_of(by_role(nodes)[0])
+        await asyncio.sleep(2)
+        epoch = active.epoch
+        for each in nodes.machines:
+            each.fill_disk(is_full=True)
+        with pytest.raises(KafkaError):
+            await nodes.admin.create_topics([NewTopic("refused")])
+        await asyncio.sleep(8)
+        for each in nodes.machines:
+            each.fill_disk(is_full=False)
+        await asyncio.sleep(70)
+        assert (active.is_active, active.epoch) == (True, epoch)
+
+    ThreeNodes().run(test)
