@@ -7,6 +7,7 @@ feed                                         the private interface from a worker
 copies                                       writes jobs and dead letters, whatever codec and clock
 errors, record, serializers                  their exceptions and data
 reading                                      reads a known range of offsets
+finite_consumer                              reads to the end, also beside an open transaction
 node_events                                  merges the recent events of all nodes by time
 
 blocking/                                    the same classes with blocking methods

@@ -138,7 +138,12 @@ class RecordCopier:
     async def _read_last_written(self, ends: Mapping[TopicPartition, int]) -> None:
         """Read the last record before each end offset of the destination, unless it was deleted."""
         side = self._run.destination
-        consumer = Consumer(**side.client_options, request_timeout_ms=side.timeout_ms)
+        consumer = Consumer(
+            **side.client_options,
+            request_timeout_ms=side.timeout_ms,
+            isolation_level="read_uncommitted",  # The ends are high watermarks.
+            auto_offset_reset="latest",  # A deleted record has no substitute.
+        )
         async with failing_if_stalled(self._run.timeout_s, consumer.positions), consumer:
             consumer.assign(list(ends))
             starts = await consumer.beginning_offsets(list(ends))

@@ -10,6 +10,7 @@
 pytest_plugin   fixtures with brokers that are empty at the start of each test
 kafka           the methods that Broker and Cluster share: topics and records
 client          the client behind them; own_client is the name by which brokers know it
+topic_records   reads a whole topic for them
 queues          sends the jobs of an application to such a broker, lists them and runs them
 queue_names     finds one of its queues by name
 queue_run       one such run: workers that hand each job to the test

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from .client import Client
 
 Data: TypeAlias = bytes | str | None
-POLL_MS: Final = 1000
 READ_TIMEOUT_S: Final = 30.0
 WAIT_S: Final = 0.02
 MIN_REQUEST_S: Final = 5.0
@@ -96,17 +95,20 @@ class Kafka(ABC):
         return self._client.produce(topic, *record)
 
     def records(
-        self, topic: str, *, isolation_level: "IsolationLevel" = "read_uncommitted"
+        self, topic: str, *, isolation_level: "IsolationLevel" = "read_committed"
     ) -> "list[ConsumerRecord]":
         """Return all records of a topic: by partition, and in each partition by offset.
 
-        With "read_committed", return no records of aborted transactions, and end each partition at
-        its first open transaction.
+        Records of aborted transactions are left out, and an open transaction gets 5 seconds to end.
+        With "read_uncommitted", the result has the records of both.
 
-        Raises UnknownTopicOrPartition if the topic does not exist, and TimeoutError if the brokers
-        do not return its records.
+        Raises UnknownTopicOrPartition if the topic does not exist. Raises TimeoutError if a
+        transaction stays open, or if the brokers do not return the records.
         """
-        return self._read(topic, monotonic_s() + READ_TIMEOUT_S, isolation_level)
+        found, hidden = self._read(topic, monotonic_s() + READ_TIMEOUT_S, isolation_level)
+        if hidden:
+            raise TimeoutError(hidden)
+        return found
 
     def wait_for_records(
         self,
@@ -114,62 +116,52 @@ class Kafka(ABC):
         count: int = 1,
         *,
         timeout_s: float = 10.0,
-        isolation_level: "IsolationLevel" = "read_uncommitted",
+        isolation_level: "IsolationLevel" = "read_committed",
     ) -> "list[ConsumerRecord]":
         """Return all records of a topic, as `records` does, once there are at least `count`.
 
-        The topic need not exist yet. Raises TimeoutError after about `timeout_s`.
+        The topic need not exist yet, and each partition ends at its first open transaction. Raises
+        TimeoutError after about `timeout_s`.
         """
         from ..protocol.errors import UnknownTopicOrPartition
 
         end_s = monotonic_s() + timeout_s
         while True:
             try:
-                found = self._read(topic, end_s, isolation_level)
+                found, hidden = self._read(topic, end_s, isolation_level, wait_ms=0)
             except UnknownTopicOrPartition:
-                found = []
+                found, hidden = [], ""
             if len(found) >= count:
                 return found
             if monotonic_s() > end_s:
-                raise TimeoutError(f"topic {topic!r} has {len(found)} records, not {count}")
+                reason = f"; {hidden}" if hidden else ""
+                raise TimeoutError(f"topic {topic!r} has {len(found)} records, not {count}{reason}")
             block_for(WAIT_S)
 
     def _read(
-        self, topic: str, end_s: float, isolation_level: "IsolationLevel"
-    ) -> "list[ConsumerRecord]":
-        """Return all records of a topic; raises KafkaTimeout if none arrive after `end_s`."""
-        from ..client.blocking.sync import Consumer
-        from ..client.errors import KafkaTimeout
+        self,
+        topic: str,
+        end_s: float,
+        isolation_level: "IsolationLevel",
+        wait_ms: int | None = None,
+    ) -> "tuple[list[ConsumerRecord], str]":
+        """Return the records of a topic, and a message if an open transaction hides others."""
+        from ..client.blocking.background_loop import background_loop
+        from ..client.finite_consumer import FiniteConsumer
+        from .topic_records import read_topic
 
-        found: list[ConsumerRecord] = []
         timeout_ms = int(min(max(end_s - monotonic_s(), MIN_REQUEST_S), READ_TIMEOUT_S) * 1000)
-        with Consumer(
+        consumer = FiniteConsumer(
             bootstrap_servers=self.bootstrap_servers,
             connector=self._client.connector,
             client_id=CLIENT_ID,
-            auto_offset_reset="earliest",
             allow_auto_create_topics=False,
+            auto_offset_reset="earliest",
             isolation_level=isolation_level,
             default_api_timeout_ms=timeout_ms,
             request_timeout_ms=timeout_ms,
-        ) as consumer:
-            partitions = [(topic, each) for each in consumer.partitions_for_topic(topic)]
-            ends = consumer.end_offsets(partitions)
-            consumer.assign(partitions)
-
-            def is_behind() -> bool:
-                return any(consumer.position(each) < end for each, end in ends.items())
-
-            while is_behind():
-                is_late = monotonic_s() > end_s
-                try:
-                    found.append(consumer.getone(POLL_MS if is_late else int(WAIT_S * 1000)))
-                except KafkaTimeout:  # The last offsets can be aborted records and markers.
-                    if is_late and is_behind():
-                        raise
-                for records in consumer.getmany().values():
-                    found += records
-        return sorted(found, key=lambda record: (record.partition, record.offset))
+        )
+        return background_loop().run(read_topic(consumer, topic, end_s, wait_ms))
 
     def disconnect(self) -> None:
         """Close the connections behind these methods; the next call opens new ones."""

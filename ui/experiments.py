@@ -140,6 +140,7 @@ class Experiments:
                 client_id=name,
                 group_id=experiment.sandbox.group_ids[0],
                 auto_offset_reset="earliest",
+                isolation_level="read_uncommitted",
                 allow_auto_create_topics=False,
                 heartbeat_interval_ms=500,  # A member learns of a rebalance from its heartbeat.
                 auto_commit_interval_ms=2000,

@@ -239,6 +239,7 @@ class RecordReader:
             connector=self._cluster.connector,
             client_id=CLIENT_ID,
             auto_offset_reset="earliest",
+            isolation_level="read_uncommitted",  # The page shows the log up to its high watermark.
             max_partition_fetch_bytes=PARTITION_FETCH_BYTES,
             max_decompressed_bytes=MAX_DECOMPRESSED_BYTES,
             allow_auto_create_topics=False,

@@ -10,7 +10,7 @@ from typing import Final
 
 import click
 
-from ...client.consumer import Consumer
+from ...client.finite_consumer import FiniteConsumer
 from ...client.record import LOG_APPEND_TIME, ConsumerRecord
 from ...protocol.topic_partition import TopicPartition
 from .. import command
@@ -59,7 +59,7 @@ class _Idle(Exception):
     """No record has arrived within --timeout-ms."""
 
 
-class _ConsoleConsumer(Consumer):
+class _ConsoleConsumer(FiniteConsumer):
     """A consumer that stops waiting for records after `idle_ms`, unless that is negative."""
 
     idle_ms = -1

@@ -318,6 +318,7 @@ async def _read(bootstrap: Bootstrap, topic: str, record_count: int, output: str
         topic,
         **bootstrap.options,
         auto_offset_reset="earliest",
+        isolation_level="read_uncommitted",  # An open transaction must not end the measurement.
         allow_auto_create_topics=False,
     )
     async with await command.connect(consumer):
@@ -353,7 +354,12 @@ async def _latency(bootstrap: Bootstrap, load: Load, output: str) -> None:
 
 async def _measure_latency(bootstrap: Bootstrap, load: Load, output: str) -> None:
     producer = Producer(**bootstrap.options, acks=load.acks, linger_ms=0)
-    consumer = Consumer(load.topic, **bootstrap.options, auto_offset_reset="latest")
+    consumer = Consumer(
+        load.topic,
+        **bootstrap.options,
+        auto_offset_reset="latest",
+        isolation_level="read_uncommitted",
+    )
     async with await command.connect(producer), await command.connect(consumer):
         value = load.value()
         acknowledged = Measurement("acknowledged", perf_counter())

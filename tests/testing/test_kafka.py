@@ -71,7 +71,7 @@ def test_a_test_waits_for_the_records_of_a_program(monkeypatch):
             broker.produce("invoices", b"%d" % number)
         assert [each.value for each in waiting.result()][:2] == [b"0", b"1"]
         # The broker may be slow to send the records.
-        monkeypatch.setattr("minikafka.testing.kafka.POLL_MS", 30_000)
+        monkeypatch.setattr("minikafka.testing.topic_records.LAST_POLL_MS", 30_000)
         monkeypatch.setattr(UNKNOWN_TOPIC_GRACE_MS, 0)
         with pytest.raises(TimeoutError, match="'invoices' has 3 records, not 4"):
             broker.wait_for_records("invoices", 4, timeout_s=0.1)
@@ -89,7 +89,8 @@ def test_a_test_does_not_wait_for_ever_for_records_that_the_broker_refuses_to_se
             broker.wait_for_records("invoices", timeout_s=0.1)
 
 
-def test_read_committed_returns_no_records_of_aborted_or_open_transactions():
+def test_records_leaves_out_aborted_transactions_and_names_an_open_one(monkeypatch):
+    monkeypatch.setattr("minikafka.client.finite_consumer.TRANSACTION_WAIT_MS", 200)
     with (
         Broker() as broker,
         Producer(bootstrap_servers=broker.bootstrap_servers, transactional_id="app") as producer,
@@ -102,11 +103,18 @@ def test_read_committed_returns_no_records_of_aborted_or_open_transactions():
             producer.begin_transaction()
             producer.send_and_wait("invoices", value)
             end()
-        committed = broker.records("invoices", isolation_level="read_committed")
-        assert [each.value for each in committed] == [b"committed"]
-        assert len(broker.records("invoices")) == 3
-        with pytest.raises(TimeoutError):
-            broker.wait_for_records("invoices", 2, timeout_s=0, isolation_level="read_committed")
+        assert [each.value for each in broker.wait_for_records("invoices")] == [b"committed"]
+        assert len(broker.records("invoices", isolation_level="read_uncommitted")) == 3
+        hidden = (
+            "transaction 'app' is still open, and hides the records of invoices-0 from offset 4"
+        )
+        with pytest.raises(TimeoutError, match=hidden):
+            broker.records("invoices")
+        with pytest.raises(TimeoutError, match=f"has 1 records, not 2; {hidden}"):
+            broker.wait_for_records("invoices", 2, timeout_s=0)
+        monkeypatch.undo()
+        producer.commit_transaction()
+        assert [each.value for each in broker.records("invoices")] == [b"committed", b"open"]
         with pytest.raises(ValueError, match="isolation_level"):
             broker.records("invoices", isolation_level="committed")
 

@@ -27,7 +27,7 @@ class Source:
     async def getmany(self, *_limits: int) -> dict[TopicPartition, list[ConsumerRecord]]:
         return {PARTITION: [_record(PARTITION)] * RECORDS}
 
-    async def close(self) -> None:
+    async def commit(self) -> None:
         self.has_committed = True
 
 
@@ -94,16 +94,19 @@ async def test_ctrl_c_does_not_commit_records_that_the_pipe_did_not_take(
 
 async def test_ctrl_c_commits_while_end_offsets_are_requested() -> None:
     class Interrupted(Source):
+        async def getmany(self, *limits: int) -> dict[TopicPartition, list[ConsumerRecord]]:
+            membership.on_partitions_assigned({PARTITION})
+            return await super().getmany(*limits)
+
         def assignment(self) -> set[TopicPartition]:
             return {PARTITION}
 
-        async def end_offsets(self, _names: list[TopicPartition]) -> None:
+        async def log_offsets(self, _names: list[TopicPartition]) -> None:
             raise asyncio.CancelledError
 
     source, membership = Interrupted(), Membership()
-    membership.on_partitions_assigned({PARTITION})
     with pytest.raises(asyncio.CancelledError):
-        await write_records(source, _task(exit_at_end=True), membership)
+        await write_records(source, _task(exit_at_end=True, max_records=None), membership)
     assert source.has_committed
 
 
@@ -127,6 +130,11 @@ class Rebalancing(Source):
 
     async def end_offsets(self, names: list[TopicPartition]) -> dict[TopicPartition, int]:
         return dict.fromkeys(names, 1)
+
+    log_offsets = end_offsets
+
+    async def wait_for_transactions(self, ends: dict[TopicPartition, int]) -> None:
+        assert not ends
 
     async def position(self, _name: TopicPartition) -> int:
         return int(len(self.assignments) == 1)
