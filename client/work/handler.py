@@ -183,6 +183,13 @@ def decision_of(error: BaseException | None) -> Decision | None:
             return None
 
 
+def is_output(result: object) -> bool:
+    """Return whether a handler has returned a ProducerRecord, or a list that begins with one."""
+    if isinstance(result, list):
+        return bool(cast("list[object]", result)) and isinstance(result[0], ProducerRecord)
+    return isinstance(result, ProducerRecord)
+
+
 def outputs_of(result: object) -> list[ProducerRecord]:
     """Return the records that a handler has returned: none, one, or a list of them.
 

@@ -174,3 +174,8 @@ def hold_the_gil(_: ConsumerRecord) -> None:
 
 def lose_lifespan(_: ConsumerRecord) -> None:
     WATCH.get().update(LifespanState("closed"))
+
+
+def return_by_value(record: ConsumerRecord) -> object:
+    result = ProducerRecord("invoices", record.value)
+    return {b"one": result, b"list": [result], b"other": [record.value]}[record.value]
