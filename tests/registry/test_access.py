@@ -56,6 +56,22 @@ def test_a_user_may_do_what_it_may_do_with_the_topic(secured):
         assert send("POST /subjects/a", "x" * server.LIMITS.body_bytes).code == 413
 
 
+async def test_a_registry_that_cannot_check_the_cleanup_policy_writes_nothing(secured):
+    with sync.AdminClient(**secured.client_options) as admin:
+        admin.set_user("blind", PASSWORD)
+        admin.create_acls([acl("blind", each) for each in ("read", "write", "create")])
+    own = settings_for(secured)
+    login = {"sasl.username": "blind", "sasl.password": PASSWORD}
+    properties = {k: v for k, v in own.client_properties.items() if k != "sasl.jaas.config"}
+    api = Api(server.RegistryServer(own._replace(client_properties=properties | login)))
+    header = f"Authorization: Basic {b64encode(f'blind:{PASSWORD}'.encode()).decode()}"
+    response = await api("POST /subjects/unchecked/versions", {"schema": '"bytes"'}, (header,))
+    subjects = await api.server.store.read()
+    await api.server.stop()
+    assert (response.code, subjects.versions("unchecked")) == (50001, [])
+    assert "DESCRIBE_CONFIGS" in str(response)
+
+
 async def test_a_permission_is_cached_briefly(secured, monkeypatch):
     api = Api(server.RegistryServer(settings_for(secured)))
     header = ("Authorization: Basic Z3Vlc3Q6Z3Vlc3QncyBwYXNzd29yZA==",)  # guest's password

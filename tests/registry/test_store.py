@@ -9,7 +9,7 @@ from minikafka import AdminClient, ConfigResource, Producer
 from minikafka.cli import main
 from minikafka.protocol.errors import ErrorCode, KafkaError
 from minikafka.registry import routes
-from minikafka.registry.topic import TOPIC, Topic
+from minikafka.registry.topic import TOPIC, Topic, describe
 from minikafka.testing import Broker, Cluster
 from minikafka.testing.kafka import Kafka
 
@@ -103,6 +103,20 @@ async def test_ids_survive_the_death_of_the_leader():
         await check_ids(cluster, ids, 40)
 
 
+@pytest.mark.slow
+async def test_the_topic_is_durable_although_a_node_is_down_at_the_first_write():
+    unsafe = "-c", "min.insync.replicas=1", "-c", "unclean.leader.election.enable=true"
+    async with Cluster(*unsafe, nodes=3) as cluster:
+        await asyncio.to_thread(cluster.brokers[3].stop)
+        async with registry_of(cluster) as api, AdminClient(**cluster.client_options) as admin:
+            assert await api.register("a", '"int"') == 1
+            (configs,) = (await admin.describe_configs([ConfigResource.topic(TOPIC)])).values()
+            (topic,) = (await describe(api.server.store._network)).topics
+    assert len(topic.partitions[0].replica_nodes) == 3
+    names = "min.insync.replicas", "unclean.leader.election.enable", "flush.messages"
+    assert [configs[name].value for name in names] == ["2", "false", "1"]
+
+
 async def test_compaction_frees_no_id(empty):
     configs = {"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0"}
     empty.create_topic(TOPIC, configs=configs)
@@ -162,7 +176,7 @@ async def test_an_empty_topic_that_a_reader_has_created_becomes_compacted(empty)
     async with registry_of(empty) as api, AdminClient(**empty.client_options) as admin:
         assert await api.register("a", '"int"') == 1
         (configs,) = (await admin.describe_configs([ConfigResource.topic(TOPIC)])).values()
-    assert configs["cleanup.policy"].value == "compact"
+    assert (configs["cleanup.policy"].value, configs["flush.messages"].value) == ("compact", "1")
 
 
 async def test_schemas_follow_reset_and_restore(empty):
