@@ -132,10 +132,13 @@ def _storage(arguments: Sequence[str]) -> int:
     return 0
 
 
-def _run(options: Namespace, *command: str) -> int:
-    """Run a command of `minikafka` on the tool's cluster; raises _CommandFailed."""
+def _run(options: Namespace, *command: str, names: Sequence[str] = ()) -> int:
+    """Run a command of `minikafka` on the tool's cluster; raises _CommandFailed.
+
+    `names` are its topics or groups, which stay arguments even if they look like options.
+    """
     config = ["--client-config", options.config_file] if options.config_file else []
-    if status := run([*command, "--bootstrap", options.bootstrap.servers, *config]):
+    if status := run([*command, "--bootstrap", options.bootstrap.servers, *config, "--", *names]):
         raise _CommandFailed(status)
     return DONE
 
@@ -196,14 +199,14 @@ def _topics(options: Namespace) -> int:
         print(f"minikafka: --{options.action} needs --topic", file=sys.stderr)
         return WRONG_USAGE
     if options.action == "create":
-        command.append(str(options.topic))
-        return (_create_unless_exists if options.if_not_exists else _run)(options, *command)
+        create = _create_unless_exists if options.if_not_exists else _run
+        return create(options, *command, names=[str(options.topic)])
     names = _existing_topics(options)
     if not names and options.topic and not options.if_exists:
         print(f"minikafka: topic {options.topic!r} does not exist", file=sys.stderr)
         return FAILED
     for name in names:
-        _run(options, *command, name)
+        _run(options, *command, names=[name])
     return DONE
 
 
@@ -225,11 +228,11 @@ def _existing_topics(options: Namespace) -> list[str]:
     return list(filter(pattern.fullmatch, _names(options, "topic", "list")))
 
 
-def _create_unless_exists(options: Namespace, *command: str) -> int:
+def _create_unless_exists(options: Namespace, *command: str, names: Sequence[str]) -> int:
     errors = io.StringIO()
     try:
         with redirect_stderr(errors):
-            return _run(options, *command)
+            return _run(options, *command, names=names)
     except _CommandFailed:
         if "already exists" in errors.getvalue():
             return DONE
@@ -255,7 +258,7 @@ def _groups(types: Sequence[str], options: Namespace) -> int:
     if options.all_groups and not names:
         return DONE
     members = ["--members"] if options.members else []
-    return _run(options, "group", options.action, *members, *names)
+    return _run(options, "group", options.action, *members, names=names)
 
 
 def _add_config_options(parser: ArgumentParser) -> None:
@@ -280,7 +283,8 @@ def _configs(options: Namespace) -> int:
         return WRONG_USAGE
     is_group = options.group or options.entity_type == "groups"
     command = ["group", "config"] if is_group else ["topic", options.action]
-    return _run(options, *command, options.entity_name or options.topic or options.group, *changes)
+    name = options.entity_name or options.topic or options.group
+    return _run(options, *command, *changes, names=[name])
 
 
 def _add_producer_options(parser: ArgumentParser) -> None:
@@ -290,10 +294,10 @@ def _add_producer_options(parser: ArgumentParser) -> None:
 
 def _produce(options: Namespace) -> int:
     properties = READER_PROPERTIES | dict(options.properties)
-    command = ["produce", options.topic]
+    command = ["produce"]
     if properties["parse.key"].lower() == "true":
         command += ["--key-delimiter", properties["key.separator"].replace("\\", "\\\\")]
-    return _run(options, *command)
+    return _run(options, *command, names=[options.topic])
 
 
 def _add_consumer_options(parser: ArgumentParser) -> None:

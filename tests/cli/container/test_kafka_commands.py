@@ -151,3 +151,16 @@ def test_storage_needs_no_format(capsys: pytest.CaptureFixture[str]) -> None:
 def test_other_tools_are_missing(capsys: pytest.CaptureFixture[str]) -> None:
     assert main("kafka-acls.sh", ["--list"]) == 1
     assert "kafka-acls" in capsys.readouterr().err
+
+
+def test_a_name_that_looks_like_an_option_stays_a_name(run: Run, broker: Broker) -> None:
+    run("kafka-topics", "--create", "--topic=--help")
+    assert run("kafka-topics", "--list") == "--help\n"
+    run("kafka-configs", "--alter", "--topic=--help", "--add-config", "retention.ms=77000000")
+    assert "77000000" in run("kafka-topics", "--describe")
+    broker.produce("--help", "one")
+    consume = "--topic=--help", "--group=--help", "--from-beginning", "--max-messages=1"
+    assert run("kafka-console-consumer", *consume) == "one\n"
+    run("kafka-consumer-groups", "--delete", "--all-groups")
+    run("kafka-topics", "--delete", "--topic", ".*")
+    assert run("kafka-topics", "--list") + run("kafka-consumer-groups", "--list") == ""
