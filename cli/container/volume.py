@@ -7,8 +7,7 @@ its volume, but compose files often set another `working_dir`. The first matchin
     the working directory has the node's data         the working directory
     Bitnami's volume is mounted, and the node is new  that volume, see bitnami.py
     the working directory is at or below a mount      the working directory
-    the image's volume is usable                      that volume
-    otherwise                                         the working directory, with a warning
+    otherwise                                         the image's volume
 
 Data is never moved, and the working directory stays, so other relative paths keep their meaning.
 """
@@ -51,18 +50,15 @@ def place_data(root: Path, config: BrokerConfig) -> Placement:
     chosen, warnings = config.data_dir, list[str]()
     path = Path(data_dir_of(config)).absolute()
     if not _is_on_volume(root, path):
-        loss = f"the data in {path} is on no volume, and is lost when the container is removed"
         if _has_data(path):
-            warnings.append(f"{loss}: copy it to a volume, and name the copy in KAFKA_LOG_DIRS")
+            warnings.append(
+                f"the data in {path} is on no volume, and is lost when the container is removed: "
+                "copy it to a volume, and name the copy in KAFKA_LOG_DIRS"
+            )
         elif not chosen:
-            in_volume = root / VOLUME / data_dir_of(config)
-            try:
-                _check_usable(root, in_volume, is_default=True)
-            except UnusableVolume as error:
-                warnings.append(f"{loss}, because of {error}")
-            else:
-                chosen, path = str(in_volume), in_volume
-    _check_usable(root, path, is_default=not chosen)
+            path = root / VOLUME / data_dir_of(config)
+            chosen = str(path)
+    _check_usable(root, path, is_default=not config.data_dir)
     if not os.path.exists(path / META_PROPERTIES):
         warnings += [
             f"this node starts empty in {path}, but {other} has earlier data; to use that, set "

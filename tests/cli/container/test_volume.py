@@ -88,15 +88,13 @@ def test_existing_data_on_no_volume_stays_with_a_warning(root, named):
 
 
 @pytest.mark.parametrize("fault", ["data of Kafka", "read-only"])
-def test_an_unusable_volume_stops_only_a_node_without_another_place(
-    root, fault, monkeypatch, capsys
-):
+def test_an_unusable_volume_stops_a_new_node(root, fault, monkeypatch, capsys):
     if fault == "read-only":
         monkeypatch.setattr(os, "access", lambda path, _: path != root / VOLUME)
     else:
         put_kafkas_data(root / VOLUME)
-    data_dir, [warning] = place_data(root, BrokerConfig())
-    assert (data_dir, str(root / VOLUME) in warning) == ("", True)
+    with pytest.raises(UnusableVolume, match=str(root / VOLUME)):
+        place_data(root, BrokerConfig())
     with pytest.raises(UnusableVolume):
         place_data(root, BrokerConfig(data_dir=str(root / VOLUME)))
     monkeypatch.chdir(root / VOLUME)
