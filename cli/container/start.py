@@ -5,6 +5,7 @@
     CLUSTER_ID=4L6g3nShT-eMCtK--X86sw
     KAFKA_CFG_NUM_PARTITIONS=3       Bitnami's name for KAFKA_NUM_PARTITIONS: see bitnami.py
     KAFKA_SSL_KEYSTORE_FILENAME=…    and the other variables that name files: see security.py
+    KAFKA_CREATE_TOPICS=orders:3:1   topics of a single broker: see topics.py
     SCHEMA_REGISTRY_LISTEN=0.0.0.0:8081   --registry with this address
 
 The properties are written to `/opt/kafka/config/server.properties`, after those of a file with this
@@ -20,10 +21,11 @@ import os
 import re
 import socket
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import click
 
@@ -39,6 +41,10 @@ from ..node.kafka_properties import QUORUM_PROPERTIES, needs_zookeeper, refuse_i
 from ..node.node_options import build_config
 from . import bitnami, health, volume, zookeeper
 from .security import with_secrets
+from .topics import create_missing, take_topics
+
+if TYPE_CHECKING:
+    from ...client.administration.topics import NewTopic
 
 PROPERTIES: Final = "opt/kafka/config/server.properties"
 MOUNTED_PROPERTIES: Final = "mnt/shared/config/server.properties"
@@ -59,9 +65,15 @@ READY_LINES: Final = (
 class ContainerNode(node.Node):
     """A node that logs when it is ready in Kafka's words."""
 
+    def __init__(self, config: BrokerConfig, topics: Sequence["NewTopic"] = ()) -> None:
+        super().__init__(config)
+        self._first_topics = topics
+
     async def start(self) -> None:
-        """Start the broker, and print `READY_LINES`."""
+        """Start the broker, create the missing topics, and print `READY_LINES`."""
         await super().start()
+        if self._first_topics:
+            await create_missing(self, self._first_topics)
         for line in READY_LINES:
             print(line.format(self.config.node_id), flush=True)
 
@@ -131,23 +143,51 @@ def _has_data_dir(
 def start(root: Path, environment: Mapping[str, str]) -> int:
     """Write the properties, run the node until a signal stops it, and return the exit status."""
     try:
-        file, warnings = _configure(root, properties_of(root, environment))
+        properties = properties_of(root, environment)
+        # In a file with a quorum, the variable is a leftover, which Kafka's image ignores too.
+        topics = [] if any(map(properties.get, QUORUM_PROPERTIES)) else take_topics(properties)
+        file, warnings = _configure(root, properties)
     except (ConfigError, volume.UnusableVolume) as error:
         print(f"minikafka: {error}", file=sys.stderr)
         return WRONG_USAGE if isinstance(error, ConfigError) else FAILED
 
+    address = environment.get(REGISTRY_VARIABLE)
+
     def run_checked_node(config: BrokerConfig, on_ready: node_process.OnReady | None = None) -> int:
+        if address:
+            _refuse_open_registry(config)
         try:
             file.with_name(health.TARGET_FILE).write_text(_health_target(config), encoding="utf-8")
         except OSError as error:
             raise node.NodeError(f"cannot write to {file.parent}: {error.strerror}") from error
         for warning in warnings:
             logging.getLogger("minikafka.node").warning("%s", warning)
-        return node_process.run(config, on_ready, ContainerNode)
+        return node_process.run(config, on_ready, partial(ContainerNode, topics=topics))
 
-    address = environment.get(REGISTRY_VARIABLE)
     options = ["--config", str(file), *([f"--registry={address}"] if address else [])]
     return run(["serve", "--insecure-listen", *options], run_checked_node)
+
+
+def _refuse_open_registry(config: BrokerConfig) -> None:
+    """Raise ConfigError if the registry would be less protected than the listener that it uses.
+
+    The container's --insecure-listen turns the registry's own check off.
+    """
+    name = addresses.client_listeners(config)[0].name
+    protocol, own = (
+        addresses.security_protocol(config, name),
+        addresses.listener_config(config, name),
+    )
+    if protocol == "SSL" and own.ssl_client_auth != "none":
+        raise ConfigError(
+            f"{REGISTRY_VARIABLE} would let anyone change schemas, because listener {name} has no "
+            "passwords: put a listener with SASL_SSL first in KAFKA_LISTENERS"
+        )
+    if protocol == "SASL_SSL" and not own.ssl_keystore_location:
+        raise ConfigError(
+            f"{REGISTRY_VARIABLE} would get the passwords of listener {name} without TLS: put its "
+            "certificate and key into a file, and name that in KAFKA_SSL_KEYSTORE_FILENAME"
+        )
 
 
 def _configure(root: Path, properties: Mapping[str, str]) -> tuple[Path, list[str]]:

@@ -165,3 +165,26 @@ def test_an_open_listener_or_a_wrong_file_is_an_error(root: Path, properties, ja
 def test_files_that_no_listener_needs_are_not_read(root: Path):
     properties = {"listeners": "PLAINTEXT://:1", "ssl.keystore.credentials": "missing"}
     assert with_secrets(properties, "-Djava.security.auth.login.config=missing", root) == properties
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("protocol", ["SSL", "SASL_SSL"])
+def test_the_registry_is_not_more_open_than_its_listener(root: Path, protocol: str):
+    (config := root / "client.properties").write_text("security.protocol=SSL\n")
+    environment = variables(root, ReservedPorts(2), protocol) | {
+        "SCHEMA_REGISTRY_LISTEN": "127.0.0.1:0",
+        "MINIKAFKA_CLIENT_CONFIG": str(config),
+    }
+    if protocol == "SSL":  # Clients need a certificate, for which the registry cannot ask.
+        environment["KAFKA_SSL_CLIENT_AUTH"] = "required"
+        del environment["KAFKA_SASL_ENABLED_MECHANISMS"], environment["KAFKA_OPTS"]
+    else:  # The registry has no file for its HTTPS, and would get the passwords as plain text.
+        chain, key = identity()
+        del environment["KAFKA_SSL_KEYSTORE_FILENAME"], environment["KAFKA_SSL_KEY_CREDENTIALS"]
+        environment |= {
+            "KAFKA_SSL_KEYSTORE_KEY": key,
+            "KAFKA_SSL_KEYSTORE_CERTIFICATE_CHAIN": chain,
+        }
+    with container(root, environment) as node:
+        node.wait_for("SCHEMA_REGISTRY_LISTEN")
+        assert node.wait_until_exit() == 2
