@@ -1,5 +1,5 @@
-# The long tier of the tests, `make ecosystem`, `make hostile`, `make mutants`, `make sim-network`,
-# `make sim-liveness`, and a test of the benchmarks.
+# The long tier of the tests, `make ecosystem`, `make hostile`, `make mutants`, `make sim-liveness`,
+# and a test of the benchmarks.
 name: Long tests
 
 on:
@@ -24,7 +24,6 @@ jobs:
             ignored: *folders
           - part: hostile
           - part: mutants
-          - part: network
           - part: liveness
           - part: benchmarks
     runs-on: ubuntu-24.04
@@ -56,8 +55,7 @@ jobs:
         run: |
           case $PART in
             ecosystem | hostile | mutants) make "$PART" ;;
-            network) make sim-network SEEDS=100 ;;
-            liveness) make sim-liveness SEEDS=500 ;;
+            liveness) make sim-liveness SEEDS=1000 ;;
             benchmarks) .ci/programs install redis-server && make bench ARGS=--quick ;;
             rest) make test-long ARGS="$IGNORED" ;;
             *) make test-long ARGS="tests/$PART" ;;

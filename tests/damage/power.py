@@ -8,6 +8,7 @@ that the two nodes which start again
 """
 
 import asyncio
+from functools import partial
 from random import Random
 
 from minikafka import NewTopic, TopicPartition
@@ -15,8 +16,8 @@ from minikafka.client.consumer import Consumer
 from minikafka.client.producer import Producer
 
 from ..sim.crash import Way
+from ..sim.runner import checking, new_parser, search
 from .cluster import Cluster
-from .seeds import run_seeds
 
 BUSY = [TopicPartition("busy", index) for index in range(3)]
 IDLE = TopicPartition("idle", 0)
@@ -102,4 +103,5 @@ class PowerFailure(Cluster):
 
 
 if __name__ == "__main__":
-    raise SystemExit(run_seeds(PowerFailure))
+    options = new_parser("Simulates power failures of a cluster under load.").parse_args()
+    raise SystemExit(search("sim-power", partial(checking, PowerFailure), options))

@@ -1,4 +1,4 @@
-"""Random damage on several nodes, together with other faults: `python -m tests.damage.seeds`.
+"""Random damage on several nodes, together with other faults: `make sim-damage`.
 
 Damage is limited per batch, not per node. Any committed batch may break on any node, as long as one
 copy of it survives. Of the compacted topic, one whole replica survives. Deleted batches may
@@ -10,14 +10,12 @@ break on all nodes, and also on the only replica. Each seed checks that
     after the faults, every replica is whole again without an operator, and takes records
 """
 
-import argparse
 import asyncio
 import logging
 import re
-from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from random import Random
-from typing import Any
 
 from minikafka import ConfigChange, ConfigResource, KafkaError, NewTopic, TopicPartition
 from minikafka.broker.log.offset_checkpoints import OffsetCheckpoints
@@ -31,6 +29,7 @@ from ..sim.cluster import DATA_DIR
 from ..sim.crash import Way, crash
 from ..sim.files import SimulatedFiles
 from ..sim.machine import EPOCH_MS, Machine
+from ..sim.runner import checking, new_parser, search
 from ..support.parts import parts_of
 from .cases import METADATA
 from .cluster import Cluster
@@ -388,23 +387,6 @@ def _table_on(machine: Machine) -> dict[bytes, bytes] | None:
     return {key: value for key, value in table.items() if value}
 
 
-def run_seeds(simulation: Callable[[int], Any]) -> int:
-    """Run seeds, and print those with a violation. A single seed also prints the logs."""
-    parser = argparse.ArgumentParser(description=run_seeds.__doc__)
-    parser.add_argument("first", type=int, nargs="?", default=1)
-    parser.add_argument("--seeds", type=int, default=1)
-    options, failures = parser.parse_args(), 0
-    if options.seeds == 1:
-        logging.basicConfig(level=logging.INFO, format="%(message)s")
-    for seed in range(options.first, options.first + options.seeds):
-        try:
-            simulation(seed).check()
-        except (AssertionError, KafkaError, TimeoutError) as error:
-            failures += 1
-            print(f"seed {seed}: {error!r}", flush=True)
-    print(f"{failures} of {options.seeds} seeds have a violation")
-    return int(failures > 0)
-
-
 if __name__ == "__main__":
-    raise SystemExit(run_seeds(Seed))
+    options = new_parser("Simulates random damage on several nodes.").parse_args()
+    raise SystemExit(search("sim-damage", partial(checking, Seed), options))

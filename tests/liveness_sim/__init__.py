@@ -1,14 +1,20 @@
-"""Checks in the simulator that a cluster keeps working *while* it is slow, also if a node fails.
+"""Checks in the simulator that a cluster keeps working *while* it is slow or has a fault.
 
     make sim-liveness SEEDS=500     searches
     make sim-liveness SEED=17       repeats one run, and prints its logs
 
-`tests/network_sim` tries listed faults one at a time. Here, a seed draws the speeds of disks,
-processors and links, and faults before and during that slowness. Every operation must succeed
-within a bound that grows with the slowness. Errors do not count, because the clients try again.
+An odd seed draws the speeds of disks, processors and links, and faults before and during that
+slowness. Every operation must succeed within a bound that grows with the slowness. Errors do not
+count, because the clients try again.
 
-plan        what a seed draws, and the bounds
+An even seed draws faults that docs/network.md tolerates, and checks the pauses that the page
+states. No client may get an error.
+
+plan        what a seed draws, and the bounds on slow nodes
 faults      the faults that heal before the slowness, and those that occur during it
+tolerated   the faults of docs/network.md, with their pauses
 operations  what the clients do, and the check that nothing is lost or stored twice
+traffic     the same clients under a steady load, with the delay of each operation
+cluster     nodes with host names and default options, and the check of pauses
 world       runs a plan, and checks the bounds and the invariants of `tests/sim`
 """

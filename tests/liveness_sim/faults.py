@@ -1,7 +1,7 @@
 """The faults of a run. `LivenessWorld.repair` ends each of them."""
 
-from ..network_sim.world import NetworkWorld
 from ..sim.machine import Machine
+from .cluster import NetworkWorld
 
 # A node fails during the slowness, and stays away until all operations have succeeded without it.
 

@@ -15,8 +15,8 @@ from minikafka.cli.majority import _lost_majority
 from minikafka.protocol.control import ReserveProducerIds
 from minikafka.transport.connector import Connector
 
-from ..network_sim.world import NetworkWorld, played
 from ..support.parts import parts_of
+from .cluster import NetworkWorld, played
 from .operations import Clients
 
 SHORT_SESSION_S = CLOSED_SESSION_MS / 1000

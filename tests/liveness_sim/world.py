@@ -19,7 +19,6 @@ from tempfile import TemporaryDirectory
 
 from minikafka import KafkaError
 
-from ..network_sim.world import NEAR_S, NetworkWorld
 from ..sim.files import FLUSH_S
 from ..sim.leases import Leases
 from ..sim.machine import Machine
@@ -27,6 +26,7 @@ from ..sim.process import Process
 from ..sim.starving import starve, starve_at_random
 from ..sim.watch import Watch
 from ..support.parts import parts_of
+from .cluster import NEAR_S, NetworkWorld
 from .operations import Clients, Operation
 from .plan import UNITS, Plan
 

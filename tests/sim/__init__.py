@@ -41,7 +41,8 @@ nemesis     injects faults
 starving    lets the nodes run only for a part of the time
 restoring   restores a backup of all nodes, while clients keep running
 world       runs a cluster with all of these, and checks safety and liveness
-search      runs the worlds of many seeds, for `python -m tests.sim`
+runner      the command line of all simulations with seeds
+search      runs these worlds with it, for `python -m tests.sim`
 scenario    a world without clients and random faults, which a test drives step by step
 three_nodes three nodes with one partition, without checks of invariants
 watch       checks invariants during the run

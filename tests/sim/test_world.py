@@ -41,7 +41,7 @@ def search(*options: str) -> str:
 def test_no_seed_finds_a_violation_and_each_has_the_same_result_again():
     seeds = [str(seed) for seed in range(FIRST_SEED, FIRST_SEED + SEEDS)]
     output = search(*seeds, *seeds)
-    results = re.findall(r"^(seed .*) in [\d.]+ s of CPU, (trace \w+)$", output, re.MULTILINE)
+    results = re.findall(r"^(seed .*, trace \w+)", output, re.MULTILINE)
     assert len(results) == 2 * SEEDS
     assert results[:SEEDS] == results[SEEDS:]
 

@@ -4,7 +4,7 @@ import asyncio
 
 from ..sim.machine import Machine
 from ..sim.names import ONE_DEAD_S
-from .world import NEAR_S, NetworkWorld
+from .cluster import NEAR_S, NetworkWorld
 
 CLAIMS_S = 3
 """After a lost connection or a change of leader, jobs are reserved for their workers so long."""

@@ -13,7 +13,7 @@ from minikafka.transport.connector import Connector
 
 from ..sim.names import ONE_DEAD_S
 from ..support.parts import parts_of
-from .world import played
+from .cluster import played
 
 
 @played

@@ -12,15 +12,15 @@ from minikafka.tasks.sending import Sender
 
 from ..sim.names import ONE_DEAD_S
 from ..support.parts import parts_of
-from . import faults
-from .world import NetworkWorld, played
+from . import tolerated
+from .cluster import NetworkWorld, played
 
 THIN_BYTES_PER_S = 250_000
 
 
 @pytest.mark.long_except("*-follower", "move*", "hiccups*")
 @pytest.mark.parametrize("role", ["follower", "controller"])
-@pytest.mark.parametrize("fault", faults.FAULTS)
+@pytest.mark.parametrize("fault", tolerated.FAULTS)
 def test_clients_keep_working(fault, role):
     async def story(world):
         await world.start_traffic()
@@ -33,7 +33,7 @@ def test_clients_keep_working(fault, role):
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1, 21))
 def test_random_faults(seed):
-    assert NetworkWorld(seed).play(faults.random_story) == []
+    assert NetworkWorld(seed).play(tolerated.random_story) == []
 
 
 def test_a_new_cluster_forms_although_a_name_server_is_dead():

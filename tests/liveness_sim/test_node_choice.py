@@ -13,8 +13,8 @@ from minikafka.protocol.api.metadata import MetadataRequest, MetadataResponse
 from minikafka.protocol.errors import ErrorCode
 
 from ..support.parts import parts_of
-from .faults import SILENCE
-from .world import CLIENT_HOST, NetworkWorld, played
+from .cluster import CLIENT_HOST, NetworkWorld, played
+from .tolerated import SILENCE
 
 
 def cut_off(world, machine):

@@ -24,7 +24,7 @@ from minikafka.transport.connector import Connector
 from minikafka.transport.errors import CannotConnect, WrongBroker
 
 from ..support.parts import parts_of
-from .world import CLIENT_HOST, NetworkWorld, played
+from .cluster import CLIENT_HOST, NetworkWorld, played
 
 METADATA = MetadataRequest(topics=[]), MetadataResponse
 

@@ -12,7 +12,7 @@ from minikafka.cli import majority
 from minikafka.cli.majority import MajorityWatch
 from minikafka.transport.connector import Connector
 
-from .world import played
+from .cluster import played
 
 REMIND_S = 30
 
