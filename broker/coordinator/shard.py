@@ -34,6 +34,7 @@ from ..replica import appending
 from ..replica.manager import ReplicaManager
 from ..replica.partition import AppendResult, Partition
 from ..replica.waiting import wait_for_high_watermark
+from ..runtime.patience import Patience
 from ..runtime.process import WallClock
 from ..runtime.step_type import Steps
 from ..runtime.steps import ENTRIES_PER_STEP
@@ -85,8 +86,7 @@ class Shard(ABC):
         """Whether an append has an unknown result, so that the state must be loaded again."""
         self.is_resigned = False
         """Whether the leader epoch has ended, so that no more timers may start."""
-        self._is_slow = False
-        """Whether the last append that has ended was slow."""
+        self._patience = Patience(WRITE_TIMEOUT_MS)
         self._end_offset = partition.log.log_end_offset
         self._replayed_offset = 0
         self._replicas = replicas
@@ -151,8 +151,7 @@ class Shard(ABC):
         began_ms = self._replicas.now_ms()
 
         def known(error: ErrorCode) -> None:
-            # A write waits for one or two flushes of a follower: the next may take twice as long.
-            self._is_slow = self._replicas.now_ms() - began_ms > WRITE_TIMEOUT_MS / 2
+            self._patience.note(began_ms, self._replicas.now_ms())
             result = self.partition.acks_outcome(appended)
             self.is_outdated |= result is ErrorCode.NOT_LEADER_OR_FOLLOWER
             done(error)
@@ -161,7 +160,7 @@ class Shard(ABC):
         self._replicas.finish_after_write(wait, NO_DEADLINE_MS)
         if answer is not None:
             wait = AppendWait(self.partition, appended, answer)
-            timeout_ms = SLOW_WRITE_TIMEOUT_MS if self._is_slow else WRITE_TIMEOUT_MS
+            timeout_ms = self._patience.limit_ms(SLOW_WRITE_TIMEOUT_MS, began_ms)
             self._replicas.finish_after_write(wait, timeout_ms)
         # While received data is being handled, the append is settled at the end of that event; this
         # call then has nothing left to do.

@@ -7,5 +7,6 @@ tasks        starts background work, and reacts to its failure
 steps        runs long work in short steps
 step_type    the type of such work
 time_slice   limits work by its duration
+patience     gives an attempt more time after a slow one
 outcome      lets a coroutine wait for a callback
 """

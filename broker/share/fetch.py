@@ -36,13 +36,11 @@ from ...protocol.errors import ErrorCode
 from ..log.files import CorruptLog, StorageError
 from ..runtime.time_slice import TimeSlice
 from .leader import ShareLeader
-from .partition import Delivery, SharePartition, Wanted
+from .partition import OVERTIME_MS, Delivery, SharePartition, Wanted
 from .request import Client, ShareRequest
 from .sessions import ShareSession
 from .state import SharePartitionKey
 
-OVERTIME_MS = 5_000
-"""How much longer than `max_wait_ms` a fetch waits for the share coordinator."""
 SLOW_FETCH_MS = 25_000
 """How long a whole fetch may last if that is slow; shorter than the request timeout of clients."""
 _TEMPORARY = (ErrorCode.REQUEST_TIMED_OUT, ErrorCode.INVALID_RECORD_STATE)
@@ -122,9 +120,10 @@ class ShareFetch(ShareRequest):
     def _overtime_ms(self) -> int:
         # A fetch may wait for the current write, and then for its own. The next fetch would need
         # another one, so with slow writes none would ever get a record.
-        if all(2 * each.last_write_ms < OVERTIME_MS for each in self._shares.values()):
-            return OVERTIME_MS
-        return max(self._began_ms + SLOW_FETCH_MS - self._leader.replicas.now_ms(), OVERTIME_MS)
+        now_ms = self._leader.replicas.now_ms()
+        left_ms = self._began_ms + SLOW_FETCH_MS - now_ms
+        limits_ms = [each.patience.limit_ms(left_ms, now_ms) for each in self._shares.values()]
+        return max([OVERTIME_MS, *limits_ms])
 
     def _interrupt(self) -> None:
         """Acquire nothing any more, and stop waiting for records."""

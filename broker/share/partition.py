@@ -34,6 +34,7 @@ from ..log.segment import FileSlice
 from ..log.time_lookup import Walk
 from ..replica.partition import Partition
 from ..runtime.outcome import outcome
+from ..runtime.patience import Patience
 from . import reading
 from .dead_letters import DeadLetters
 from .events import ShareEvents
@@ -51,6 +52,8 @@ from .window import (
     Window,
 )
 
+OVERTIME_MS = 5_000
+"""How much longer than `max_wait_ms` a fetch waits for the share coordinator."""
 MAX_GAP_READS = 100
 """Number of reads that find only gaps, after which other work runs before a fetch continues."""
 MAX_EXTRA_RECORDS = 10_000
@@ -135,8 +138,8 @@ class SharePartition:
         self._leader_epoch = partition.leader_epoch
         self._state_epoch = 0
         self._config = self._parts.group_config(key.group_id)
-        self.last_write_ms = 0
-        """How long the share coordinator took for the last write."""
+        self.patience = Patience(OVERTIME_MS)
+        """Whether the share coordinator was slow with the last write."""
         self._confirmed_ticket = self._wanted_ticket = 0
         self._unconfirmed: list[tuple[int, Callable[[ErrorCode], None]]] = []
         self._timer: asyncio.TimerHandle | None = None
@@ -411,7 +414,7 @@ class SharePartition:
             ticket, is_loading = self._host.take_ticket(), self.window is None
             began_ms = self._now_ms()
             error = await (self._load() if self.window is None else self._write(self.window))
-            self.last_write_ms = self._now_ms() - began_ms
+            self.patience.note(began_ms, self._now_ms())
             if error:
                 self._fail(_as_seen_by_members(error))
                 return

@@ -8,7 +8,7 @@ import pytest
 from minikafka import Acl
 from minikafka.broker.log.scan import Gaps
 from minikafka.broker.share import request as share_request
-from minikafka.broker.share.fetch import OVERTIME_MS
+from minikafka.broker.share.partition import OVERTIME_MS
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.window import ShareCounters
 from minikafka.protocol.api.delete_records import (
