@@ -332,7 +332,12 @@ class Proof:
 
 @dataclass(frozen=True, slots=True)
 class WhoVotes:
-    """Return the node's id and the list of voters."""
+    """Return the node's id and the list of voters.
+
+    `keep_alive` asks for empty frames on this connection while a response takes time.
+    """
+
+    keep_alive: bool = later_field(False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -350,7 +355,8 @@ class Voters:
 
     Without `cluster_exists`, that id is only configured for a cluster that is still to be created.
     `directory_id` is that of the receiver's disk. `created_ms` is the time of its first committed
-    metadata record, which tells apart two clusters with the same configured id.
+    metadata record, which tells apart two clusters with the same configured id. `keep_alive`
+    confirms that of the request.
     """
 
     node_id: int
@@ -358,6 +364,7 @@ class Voters:
     cluster_exists: bool = later_field(True)
     directory_id: str = later_field("")
     created_ms: int | None = later_field(None)
+    keep_alive: bool = later_field(False)
 
 
 @dataclass(frozen=True, slots=True)

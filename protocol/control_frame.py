@@ -41,6 +41,8 @@ MAX_ELEMENTS: Final = 1000
 MAX_ALL_ELEMENTS: Final = 1 << 16
 """Maximum number of elements in a frame, including the lists and maps themselves."""
 SIZE: Final = Struct(">I")  # frame size, without this field
+KEEP_ALIVE: Final = SIZE.pack(0)
+"""An empty frame, which shows a node that waits for a response that its connection works."""
 
 Known: TypeAlias = Mapping[str, type[Any]]
 """Message classes by name."""

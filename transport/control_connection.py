@@ -8,7 +8,15 @@ import asyncio
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, cast
 
-from ..protocol.control_frame import MAX_ANSWER_BYTES, SIZE, Known, decode, encode, payload_size
+from ..protocol.control_frame import (
+    KEEP_ALIVE,
+    MAX_ANSWER_BYTES,
+    SIZE,
+    Known,
+    decode,
+    encode,
+    payload_size,
+)
 from ..protocol.primitives import ProtocolError
 
 if TYPE_CHECKING:
@@ -19,6 +27,7 @@ class ControlConnection(asyncio.StreamReaderProtocol):
     """One connection to a control port, from `Connector.connect_control`."""
 
     def __init__(self) -> None:
+        self.on_keep_alive: Callable[[], None] = lambda: None
         self._reader = asyncio.StreamReader()
         self._socket: asyncio.Transport
         self._has_socket = False
@@ -56,7 +65,8 @@ class ControlConnection(asyncio.StreamReaderProtocol):
             if self._socket.is_closing():
                 raise EOFError
             self._socket.write(encode(request, cluster_id))
-            head = await self._reader.readexactly(SIZE.size)
+            while (head := await self._reader.readexactly(SIZE.size)) == KEEP_ALIVE:
+                self.on_keep_alive()
             payload = await self._read(payload_size(head, MAX_ANSWER_BYTES), on_progress)
             return decode(payload, known)
         except (OSError, EOFError, ProtocolError) as error:

@@ -382,6 +382,7 @@ class Controller:
 
         Its disk may be slow, and a second request would only queue up behind the first one. A slow
         node often misses its leader for a moment, so only a silence of MIN_SILENCE_S ends the wait.
+        `Link` notices if only the connection has died.
         """
         epoch = self.epoch
 
@@ -402,7 +403,7 @@ class Controller:
         """Return the response to another node's request, which came over `connection`."""
         self._before_request()
         match request:
-            case WhoVotes():
+            case WhoVotes(keep_alive):
                 voters = self._config.voters if self._peers is None else self._peers.voters
                 addresses = (VoterAddress(each, *voters[each]) for each in sorted(voters))
                 node_id, directory_id = self.quorum.me
@@ -412,6 +413,7 @@ class Controller:
                     self._cluster_exists,
                     directory_id,
                     self.image.created_ms,
+                    keep_alive,
                 )
             case _ if self._config.is_standalone and connection is not None:
                 message = (

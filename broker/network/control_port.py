@@ -24,7 +24,8 @@ line in the log.
 import asyncio
 import logging
 from bisect import bisect_left
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Generator, Sequence
+from contextlib import contextmanager, nullcontext
 from dataclasses import field
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -57,6 +58,7 @@ from ...protocol.control import (
     Windows,
 )
 from ...protocol.control_frame import (
+    KEEP_ALIVE,
     MAX_NODE_REQUEST_BYTES,
     MAX_REQUEST_BYTES,
     SIZE,
@@ -74,7 +76,7 @@ from ..controller.controller import MAX_DECISION_MS, Controller
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import Segment as LogSegment
 from ..metadata.records import public_fields
-from ..raft.link import ControllerUnavailable
+from ..raft.link import KEEP_ALIVE_INTERVAL_S, ControllerUnavailable
 from ..raft.messages import RaftFetchRequest, VoteRequest
 from ..replica.manager import ReplicaManager
 from ..replica.movements import WatchedPartitions
@@ -269,13 +271,17 @@ async def _serve_requests(
     access: PeerAccess,
 ) -> None:
     """Handle requests; return when the peer has failed to authenticate."""
-    max_bytes = MAX_REQUEST_BYTES
+    max_bytes, keeps_alive = MAX_REQUEST_BYTES, False
     while True:
-        request = await _read_frame(reader, max_bytes, access.deadline_s)
-        refused = access.refuse_connection()
-        response = refused or await handle_frame(request, context, access, writer)
+        head = await _read(reader, SIZE.size, IDLE_TIMEOUT_S, access.deadline_s)
+        size_bytes = payload_size(head, max_bytes)
+        with _keeping_alive(writer) if keeps_alive else nullcontext():
+            request = await _read(reader, size_bytes, FRAME_TIMEOUT_S, access.deadline_s)
+            refused = access.refuse_connection()
+            response = refused or await handle_frame(request, context, access, writer)
         if isinstance(response, Voters):
             access.is_node = True
+            keeps_alive |= response.keep_alive
             max_bytes = MAX_NODE_REQUEST_BYTES
         if writer.transport.is_closing():
             raise ConnectionResetError
@@ -284,6 +290,24 @@ async def _serve_requests(
             await writer.drain()
         if access.failure:
             return
+
+
+@contextmanager
+def _keeping_alive(writer: asyncio.StreamWriter) -> Generator[None]:
+    """Send empty frames during the block, so that the peer can tell slow from unreachable."""
+    loop = asyncio.get_running_loop()
+
+    def send() -> None:
+        nonlocal timer
+        if not writer.transport.is_closing():
+            writer.write(KEEP_ALIVE)
+            timer = loop.call_later(KEEP_ALIVE_INTERVAL_S, send)
+
+    timer = loop.call_later(KEEP_ALIVE_INTERVAL_S, send)
+    try:
+        yield
+    finally:
+        timer.cancel()
 
 
 def peer_host(writer: asyncio.StreamWriter) -> str:
@@ -297,17 +321,13 @@ def peer_name(writer: asyncio.StreamWriter) -> str:
     return f"{peer[0]}:{peer[1]}"
 
 
-async def _read_frame(
-    reader: asyncio.StreamReader, max_bytes: int, deadline_s: float | None
+async def _read(
+    reader: asyncio.StreamReader, size_bytes: int, timeout_s: float, deadline_s: float | None
 ) -> bytes:
-    """Return the bytes of the next request, without its size."""
     if deadline_s is not None and asyncio.get_running_loop().time() > deadline_s:
         raise TimeoutError  # A timeout would miss requests that have arrived already.
-    async with asyncio.timeout_at(deadline_s):
-        async with asyncio.timeout(IDLE_TIMEOUT_S):
-            head = await reader.readexactly(SIZE.size)
-        async with asyncio.timeout(FRAME_TIMEOUT_S):
-            return await reader.readexactly(payload_size(head, max_bytes))
+    async with asyncio.timeout_at(deadline_s), asyncio.timeout(timeout_s):
+        return await reader.readexactly(size_bytes)
 
 
 async def handle_frame(

@@ -13,6 +13,9 @@ requests end without a response, so that the callers can turn to the new leader.
 
 A machine that loses its power closes no connection either, and its broker may return on another
 one. So a connection serves only the registration of the broker for which it was opened.
+
+A single connection may also die in silence, which looks like a slow broker. So a request gets
+USUAL_TIMEOUT_MS, and the whole time of its `Purpose` only after a slow or missing response.
 """
 
 import asyncio
@@ -20,19 +23,25 @@ import logging
 from collections.abc import Callable, Mapping
 from typing import NamedTuple, TypeVar
 
-from ...protocol.api import api_name
+from ...protocol.api import ApiKey, api_name
 from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...protocol.schema import schema_of
 from ...transport.addresses import Address
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
+from ...transport.errors import KafkaTimeout
 from ..metadata.image import BrokerImage, TopicImage
 from ..raft.messages import NO_NODE
 from ..runtime.outcome import outcome
+from ..runtime.patience import Patience
 from ..runtime.refusal_log import RefusalLog
 
 T = TypeVar("T")
 BrokerNotAvailable = error_class(ErrorCode.BROKER_NOT_AVAILABLE)
+USUAL_TIMEOUT_MS = 7_000
+"""A little more than a coordinator usually waits for its replicas."""
+SLOWNESS_MEMORY_MS = 10_000
+"""Time after a slow response in which further requests wait longer; it covers their retries."""
 
 log = logging.getLogger("minikafka.coordinator")
 
@@ -76,6 +85,7 @@ class Brokers:
         """The last attempt to connect, by broker id and class of the requests."""
         self._epochs: dict[tuple[int, type], int | None] = {}
         """The broker's epoch at the time of each of these attempts."""
+        self._patience: dict[tuple[int, type], Patience] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._waiting: dict[asyncio.Timeout, Callable[[], bool]] = {}
         """The timeouts with which `leaders_changed` ends requests, and the `is_leader` of each."""
@@ -158,10 +168,7 @@ class Brokers:
         self._waiting[wait] = is_leader
         try:
             async with wait:
-                connection = await self._connect(broker_id, type(request))
-                response = await connection.request(
-                    request, response_class, purpose.response_timeout_ms, version
-                )
+                response = await self._request(broker_id, request, response_class, version)
         except (KafkaError, TimeoutError) as error:
             replaced = f"leadership has changed during the wait for broker {broker_id}"
             reason = error if isinstance(error, KafkaError) else replaced
@@ -176,6 +183,23 @@ class Brokers:
         finally:
             self._waiting.pop(wait, None)
         done(response)
+
+    async def _request(
+        self, broker_id: int, request: object, response_class: type[T], version: int | None
+    ) -> T:
+        key = broker_id, type(request)
+        connection = await self._connect(*key)
+        patience = self._patience.setdefault(key, Patience(USUAL_TIMEOUT_MS, SLOWNESS_MEMORY_MS))
+        began_ms, timeout_ms = self._loop.time() * 1000, self._purpose.response_timeout_ms
+        if schema_of(type(request)).key != ApiKey.PRODUCE:  # Its retry may store records twice.
+            timeout_ms = min(timeout_ms, patience.limit_ms(timeout_ms, began_ms))
+        try:
+            response = await connection.request(request, response_class, timeout_ms, version)
+        except KafkaTimeout:  # Other errors, as of the requests behind this one, say nothing.
+            patience.note(began_ms, self._loop.time() * 1000)
+            raise
+        patience.note(began_ms, self._loop.time() * 1000)
+        return response
 
     async def _connect(self, broker_id: int, request_class: type) -> Connection:
         """Return the connection for an API; if there is none, open it, or wait until it is open."""

@@ -13,11 +13,16 @@ A secured connection takes five round trips to open. If they all had to fit into
 request, slow nodes would close each connection just before it is usable. So a timeout limits the
 other node's *silence*: it restarts with each round trip, and with each part of a long response.
 Pauses of this node's own process hardly count, because the response may be waiting to be read.
+
+A request to a slow controller may wait for minutes, and a firewall may drop the packets of only its
+connection. So the other node sends keep-alives until it responds, and a connection without them is
+given up long before such a timeout.
 """
 
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterator
+from math import inf
 from random import Random
 from typing import Any, TypeVar
 
@@ -43,6 +48,9 @@ MIN_SILENCE_S = 2.0
 """A request with a shorter timeout waits this long too: a new connection would not be faster."""
 SILENCE_STEP_S = 0.25
 """Silence is counted in steps, and a pause of this process counts as one."""
+KEEP_ALIVE_INTERVAL_S = 1.0
+DEAD_AFTER_S = 5.0
+"""A connection is dead if a request gets neither its response nor a keep-alive for this time."""
 FIRST_BACKOFF_S = 0.05
 LONGEST_BACKOFF_S = 1.0
 MAX_IDLE_S = 30.0
@@ -72,9 +80,11 @@ class Link:
         random: Random,
         logged_errors: dict[Address, str] | None = None,
         max_idle_s: float = MAX_IDLE_S,
+        dead_after_s: float = DEAD_AFTER_S,
     ) -> None:
         """Links that share `logged_errors` log the same error only once."""
         self._max_idle_s = max_idle_s
+        self._dead_after_s = dead_after_s
         self._connector = connector
         self._address = address
         self._cluster_id = cluster_id
@@ -86,7 +96,10 @@ class Link:
         self._lock = asyncio.Lock()
         self._work: asyncio.Task[Any] | None = None
         """The handshake and the exchange of the latest request, for `close` to cancel."""
-        self._silent_s = 0.0
+        self._silent_s = self._unheard_s = 0.0
+        """The time since the last part of a response, and since that or the last keep-alive."""
+        self._lacks_keep_alives = False
+        """Whether the connection leads to a node of release 0.11.0 or earlier."""
         self._connection: ControlConnection | None = None
         self._voters = Voters(0, ())
         self._used_s = 0.0
@@ -104,7 +117,7 @@ class Link:
         """
 
         def note_progress() -> None:
-            self._silent_s = 0.0
+            self._restart_silence()
             if on_progress is not None:
                 on_progress()
 
@@ -150,6 +163,7 @@ class Link:
                 self._work = asyncio.ensure_future(work())
                 return await wait_in_steps(self._work, self._steps_s(limit_s))
         except TimeoutError:
+            limit_s = min(limit_s, self._max_unheard_s)
             raise NoAnswerInTime(f"{self} did not answer {name} within {limit_s:g} s") from None
         except asyncio.CancelledError:
             if (caller := asyncio.current_task()) is not None and caller.cancelling():
@@ -157,10 +171,21 @@ class Link:
             raise ControllerUnavailable(f"the connection to {self} was closed") from None
 
     def _steps_s(self, limit_s: float) -> Iterator[float]:
-        self._silent_s = 0.0
-        while self._silent_s < limit_s:
+        self._restart_silence()
+        while self._silent_s < limit_s and self._unheard_s < self._max_unheard_s:
             yield SILENCE_STEP_S
             self._silent_s += SILENCE_STEP_S
+            self._unheard_s += SILENCE_STEP_S
+
+    @property
+    def _max_unheard_s(self) -> float:
+        return inf if self._lacks_keep_alives else self._dead_after_s
+
+    def _restart_silence(self) -> None:
+        self._silent_s = self._unheard_s = 0.0
+
+    def _note_keep_alive(self) -> None:
+        self._unheard_s = 0.0
 
     async def _connect(self) -> None:
         """Connect to the other node and check it, unless there is a usable connection."""
@@ -178,22 +203,25 @@ class Link:
         await self._open()
 
     async def _open(self) -> None:
-        self._silent_s = 0.0
+        self._restart_silence()
+        self._lacks_keep_alives = False
         try:
             self._connection = await self._connector.connect_control(*self._address, CONNECT_MS)
         except (OSError, AuthenticationFailed) as error:
             reason = getattr(error, "strerror", None) or str(error) or "it does not answer"
             raise ControllerUnavailable(f"cannot connect to {self}: {reason}") from error
+        self._connection.on_keep_alive = self._note_keep_alive
         try:
             if self._secret is not None:
                 await self._authenticate(self._secret, channel_binding(self._connection.tls))
-            self._check_voters(await self._exchange(WhoVotes()))
+            self._check_voters(await self._exchange(WhoVotes(keep_alive=True)))
         except WrongPeer as error:
             self._disconnect()
             if str(error) != self._logged_errors.get(self._address):
                 log.error("%s", error)
             self._logged_errors[self._address] = str(error)
             raise
+        self._lacks_keep_alives = not self._voters.keep_alive
         self._failures = 0
         self._logged_errors.pop(self._address, None)
 
@@ -230,7 +258,7 @@ class Link:
     async def _exchange(self, request: Any, on_progress: Callable[[], None] | None = None) -> Any:
         if self._connection is None:
             raise ControllerUnavailable(f"the connection to {self} was closed")
-        self._silent_s = 0.0
+        self._restart_silence()
         try:
             exchange = self._connection.exchange(
                 request, self._cluster_id(), RESPONSES, on_progress

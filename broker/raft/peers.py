@@ -32,7 +32,15 @@ from ...protocol.node_proof import ClusterSecret
 from ...protocol.primitives import ProtocolError
 from ...transport.addresses import Address, format_address
 from ...transport.connector import PLAINTEXT, Connector
-from .link import MAX_IDLE_S, ControllerUnavailable, ForeignCluster, Link, NoAnswerInTime, WrongPeer
+from .link import (
+    DEAD_AFTER_S,
+    MAX_IDLE_S,
+    ControllerUnavailable,
+    ForeignCluster,
+    Link,
+    NoAnswerInTime,
+    WrongPeer,
+)
 from .messages import (
     RaftFetchRequest,
     RaftFetchResponse,
@@ -369,6 +377,8 @@ class Peers:
             self._random,
             self._logged_errors,
             max_idle_s,
+            # Longer limits of Raft mean that its nodes are expected to be silent for longer.
+            max(DEAD_AFTER_S, 2 * self._config.timeouts.check_quorum_ms / 1000),
         )
 
     def _check_peer(self, node_id: int, response: Voters) -> str | None:

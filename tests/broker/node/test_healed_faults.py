@@ -8,25 +8,10 @@ from minikafka.broker.raft.messages import EpochAndOffset, VoteRequest
 from minikafka.client.admin import NewTopic
 from minikafka.client.errors import KafkaError
 
-from ...sim.machine import Machine
 from ...sim.three_nodes import ThreeNodes
-from ...support.parts import parts_of
+from .roles import by_role, controller_of, create
 
 pytestmark = pytest.mark.slow
-
-
-def controller_of(machine: Machine):
-    return parts_of(machine.node).controller
-
-
-def by_role(nodes: ThreeNodes) -> list[Machine]:
-    """Return the machine of the active controller, and then the other two."""
-    return sorted(nodes.machines, key=lambda each: not controller_of(each).is_active)
-
-
-async def create(nodes: ThreeNodes, name: str, *replicas: Machine) -> None:
-    ids = [each.config.node_id for each in replicas]
-    await nodes.admin.create_topics([NewTopic(name, replica_assignments={0: ids})])
 
 
 def test_groups_commit_again_after_a_full_disk_has_failed_a_pre_vote():

@@ -324,7 +324,9 @@ def test_a_silent_connection_is_replaced(was_connected: bool) -> None:
 
 def test_a_request_waits_for_an_earlier_one_only_until_its_own_timeout() -> None:
     async def test() -> None:
-        node = SlowNode(10)
+        node = SlowNode(0)
+        await node.link.get_voters(500)
+        node.round_trip_s = 10
         earlier = asyncio.create_task(node.link.send_request(CreateOffsetsTopic(), 60_000))
         await asyncio.sleep(1)
         with pytest.raises(NoAnswerInTime):
