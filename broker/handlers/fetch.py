@@ -23,6 +23,9 @@ add to the response.
 enough data for its response when its time slice ends, it reads its other partitions in later turns.
 So the response does not depend on the time, and the last partitions of a request get their share.
 
+**An offset beyond the log's end** may be in the log of a successor. A consumer would reset its
+position, so it gets OFFSET_OUT_OF_RANGE only after the leader has confirmed that it has none.
+
 **Permissions** are checked whenever a partition is read, so they also hold for requests that wait
 and for partitions that only the session names. A session belongs to the principal that opened it.
 
@@ -31,7 +34,7 @@ in `shared/repair_fetch.py`. Any other client with ANY_REPLICA_ID, such as
 `kafka-replica-verification`, is a consumer that may also read from followers.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from ...protocol.api.fetch import (
     ANY_REPLICA_ID,
@@ -44,9 +47,10 @@ from ...protocol.api.fetch import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import NO_EPOCH
+from ..log.log import OffsetOutOfRange
 from ..log.segment import FileSlice
 from ..metadata.image import TopicImage
-from ..replica import leading
+from ..replica import leading, purgatory
 from ..replica.fetch_sessions import (
     FINAL_EPOCH,
     INITIAL_EPOCH,
@@ -129,6 +133,7 @@ class Fetch:
     """A fetch request that is being handled or waits for records."""
 
     __slots__ = (
+        "_confirmed",
         "_context",
         "_exchange",
         "_is_full",
@@ -149,7 +154,9 @@ class Fetch:
         self._session = session
         self._is_full = _is_full(request)
         self._is_reading = False
-        """Whether the request has paused between two partitions."""
+        """Whether the request has paused between two partitions, or for a confirmation."""
+        self._confirmed: Collection[Partition] = ()
+        """The partitions of which this node has confirmed that it leads them."""
         self._number = 0
         """Its number in the purgatory, while it waits."""
         self._reader: PartitionReader
@@ -158,7 +165,7 @@ class Fetch:
 
     def _begin_reading(self) -> None:
         access = self._exchange.session.access
-        self._reader = PartitionReader(self._request, self._context, access)
+        self._reader = PartitionReader(self._request, self._context, access, self._confirmed)
         if access is not FULL_ACCESS:
             self._session.note_acls(access.version)
         if isinstance(self._session, ImplicitSession):
@@ -169,14 +176,23 @@ class Fetch:
     def read(self) -> FetchResponse | None:
         """Read partitions; return the response, or None to wait for records or for a turn."""
         time_slice = TimeSlice(self._context.clock) if len(self._session.moved) > 1 else None
-        if self._read_partitions(time_slice):
-            if not self.must_wait:
-                return self.respond()
-            self.park(min(self._request.max_wait_ms, MAX_WAIT_MS))
-        else:
+        if not self._read_partitions(time_slice):
             # In the purgatory, the session's next request or a shutdown can still finish it.
             self.park(MAX_WAIT_MS)
+        elif unconfirmed := self._reader.unconfirmed:
+            self._is_reading = True
+            self.park(MAX_WAIT_MS)
+            self._context.coordinators.parts.confirm_leadership(unconfirmed, self._after_confirming)
+        elif self.must_wait:
+            self.park(min(self._request.max_wait_ms, MAX_WAIT_MS))
+        else:
+            return self.respond()
         return None
+
+    def _after_confirming(self, leads: bool) -> None:
+        if self._context.replicas.cancel(self._number):
+            self._confirmed = self._reader.unconfirmed if leads else ()
+            purgatory.finish(self)
 
     def _read_partitions(self, time_slice: TimeSlice | None) -> bool:
         """Return True after the last partition, or False if the others are left to a later turn."""
@@ -285,6 +301,7 @@ class PartitionReader:
         "_access",
         "_available",
         "_available_bytes",
+        "_confirmed",
         "_context",
         "_left_aborted",
         "_left_bytes",
@@ -295,12 +312,22 @@ class PartitionReader:
         "_reads_committed",
         "_reads_followers",
         "responses",
+        "unconfirmed",
     )
 
-    def __init__(self, request: FetchRequest, context: Context, access: Access) -> None:
+    def __init__(
+        self,
+        request: FetchRequest,
+        context: Context,
+        access: Access,
+        confirmed: Collection[Partition],
+    ) -> None:
         context.replicas.lease.check()
         max_bytes = min(request.max_bytes, context.config.fetch_max_bytes)
         self.responses: list[tuple[SessionPartition, FetchResponsePartition]] = []
+        self.unconfirmed: set[Partition] = set()
+        """The partitions that lack the wanted offset, perhaps because they have a new leader."""
+        self._confirmed = confirmed
         self._context = context
         self._access = access
         self._reads_committed = request.isolation_level == READ_COMMITTED
@@ -354,7 +381,11 @@ class PartitionReader:
             last_stable_offset = partition.last_stable_offset
             records = self._slice(wanted, partition, max_bytes, self._read_bytes == 0)
         except READ_ERRORS as error:
-            self._refuse(wanted, failed_read(wanted.asked, partition, error))
+            if isinstance(error, OffsetOutOfRange) and self._must_confirm(partition, offset):
+                self.unconfirmed.add(partition)
+                self._refuse(wanted, refusal(wanted.asked, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+            else:
+                self._refuse(wanted, failed_read(wanted.asked, partition, error))
             return
         if records is not None:
             self._read_bytes += records.length
@@ -374,6 +405,11 @@ class PartitionReader:
             records=records if records is not None else b"",  # pyright: ignore[reportArgumentType]
         )
         self.responses.append((wanted, response))
+
+    def _must_confirm(self, partition: Partition, offset: int) -> bool:
+        """Return whether a successor could have an offset that is out of range here."""
+        may_follow = offset >= partition.log.log_start_offset and partition.in_sync_followers
+        return bool(may_follow) and partition not in self._confirmed
 
     def _aborted(
         self, partition: Partition, offset: int, records: FileSlice | None

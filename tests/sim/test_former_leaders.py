@@ -6,8 +6,16 @@ from random import Random
 import pytest
 
 from minikafka import Consumer, KafkaTimeout, NewTopic, Producer
+from minikafka.protocol.api import (
+    find_coordinator,
+)
+from minikafka.protocol.api.fetch import FetchResponse
+from minikafka.protocol.errors import ErrorCode
+from minikafka.transport.connector import PLAINTEXT
 
+from ..broker.in_process import fetch_request
 from ..support.parts import parts_of
+from .cluster import CLIENT_PORT
 from .machine import Machine
 from .three_nodes import ThreeNodes
 
@@ -34,6 +42,30 @@ class FormerLeader(ThreeNodes):
             self.loop.network.cut(self.old.host, each.host)
             self.loop.network.cut(each.host, self.old.host)
         await self.until(lambda: self.leads(self.new))
+
+    async def ask(self, request, response_class, version=None):
+        """Send a request to the old leader."""
+        connection = await PLAINTEXT.connect(self.old.host, CLIENT_PORT)
+        response = await connection.request(request, response_class, 60_000, version)
+        connection.close()
+        return response
+
+    async def key_of_old(self, key_type: int) -> str:
+        """Return a group or transactional id that the old leader coordinates."""
+        request = find_coordinator.FindCoordinatorRequest(
+            key_type=key_type, coordinator_keys=[*"abcdefghijkl"]
+        )
+        await self.ask(request, find_coordinator.FindCoordinatorResponse)
+        await self.checks()
+        found = (await self.ask(request, find_coordinator.FindCoordinatorResponse)).coordinators
+        return next(each.key for each in found if each.node_id == self.old.config.node_id)
+
+    async def before_and_after(self, ask) -> tuple[ErrorCode, ErrorCode]:
+        """Return the old leader's error code while it leads, and when it has a successor."""
+        before = await ask()
+        await self.replace()
+        assert self.leads(self.old)
+        return ErrorCode(before), ErrorCode(await ask())
 
     def new_producer(self, **options) -> Producer:
         return Producer(
@@ -103,5 +135,18 @@ def test_a_batch_may_have_been_written_if_only_a_former_leader_responds():
             with pytest.raises(KafkaTimeout, match="may have been written"):
                 await delivery
         assert nodes.replica(nodes.old.config.node_id).log.log_end_offset == 1
+
+    FormerLeader().run(test)
+
+
+def test_only_the_leader_says_that_an_offset_is_beyond_the_end():
+    async def test(nodes: FormerLeader) -> None:
+        async def fetch() -> int:
+            response = await nodes.ask(fetch_request("orders", offset=5), FetchResponse, 12)
+            return response.responses[0].partitions[0].error_code
+
+        await nodes.create()
+        codes = await nodes.before_and_after(fetch)
+        assert codes == (ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.NOT_LEADER_OR_FOLLOWER)
 
     FormerLeader().run(test)

@@ -12,7 +12,8 @@ lease that has run out:
 Only the controller ends a suspension. Kafka has no lease: its leaders serve until they learn of a
 successor.
 
-state       these three states, and the timer between them
-rules       how long the followers extend a lease, and what shows a successor
-extension   collects the facts for those rules
+state          these three states, and the timer between them
+rules          how long the followers extend a lease, and what shows a successor
+extension      collects the facts for those rules
+confirmation   rules out a successor, before a response that a client cannot undo
 """

@@ -84,9 +84,8 @@ class LeaseExtension:
 
     def _in_sync_followers(self) -> Iterator[tuple[int, Partition]]:
         for partition in self._replicas.partitions.values():
-            if partition.in_sync is not None:
-                for follower in partition.in_sync.maximal_isr - {self._config.node_id}:
-                    yield follower, partition
+            for follower in partition.in_sync_followers:
+                yield follower, partition
 
     def _ask(self, follower: int) -> None:
         """Request the list of brokers, and the topics that the follower has stopped fetching."""
