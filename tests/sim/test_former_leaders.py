@@ -8,6 +8,7 @@ import pytest
 from minikafka import Consumer, KafkaTimeout, NewTopic, Producer
 from minikafka.protocol.api import (
     find_coordinator,
+    offset_for_leader_epoch,
 )
 from minikafka.protocol.api.fetch import FetchResponse
 from minikafka.protocol.errors import ErrorCode
@@ -148,5 +149,24 @@ def test_only_the_leader_says_that_an_offset_is_beyond_the_end():
         await nodes.create()
         codes = await nodes.before_and_after(fetch)
         assert codes == (ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
+    FormerLeader().run(test)
+
+
+def test_only_the_leader_says_that_an_epoch_is_unknown():
+    async def test(nodes: FormerLeader) -> None:
+        api = offset_for_leader_epoch
+
+        async def look_up() -> int:
+            wanted = api.OffsetForLeaderEpochRequestPartition(partition=0, leader_epoch=1)
+            topic = api.OffsetForLeaderEpochRequestTopic(topic="orders", partitions=[wanted])
+            request = api.OffsetForLeaderEpochRequest(topics=[topic])
+            response = await nodes.ask(request, api.OffsetForLeaderEpochResponse)
+            assert response.topics[0].partitions[0].end_offset == -1
+            return response.topics[0].partitions[0].error_code
+
+        await nodes.create()
+        codes = await nodes.before_and_after(look_up)
+        assert codes == (ErrorCode.NONE, ErrorCode.NOT_LEADER_OR_FOLLOWER)
 
     FormerLeader().run(test)
