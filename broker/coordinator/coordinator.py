@@ -24,7 +24,7 @@ from ..replica.partition import Partition
 from ..runtime.step_type import Steps
 from ..runtime.tasks import restarting, start_task
 from .node_parts import NodeParts
-from .shard import Shard
+from .shard import Done, Shard
 
 ShardT = TypeVar("ShardT", bound=Shard)
 
@@ -55,6 +55,7 @@ class Coordinator(ABC, Generic[ShardT]):
         self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
         """The next run of each of these functions."""
         self._background = parts.background
+        self._confirm_leadership = parts.confirm_leadership
         self._sweeps: dict[object, asyncio.Task[None] | None] = {}
         """The last task of `_sweep`, by its function."""
 
@@ -91,6 +92,20 @@ class Coordinator(ABC, Generic[ShardT]):
         for timer in self._timers.values():
             timer.cancel()
         self._timers.clear()
+
+    def confirm(self, key: str, done: Done, result: ErrorCode) -> None:
+        """Pass on a result that comes from the state of `key` alone, if that state is current.
+
+        A former coordinator must not decide: `done` gets NOT_COORDINATOR unless the followers rule
+        out a successor. See `replica/lease/confirmation.py`.
+        """
+        shard = self._shard_of(key)
+        if isinstance(shard, ErrorCode):
+            done(shard)
+            return
+        self._confirm_leadership(
+            [shard.partition], lambda leads: done(result if leads else ErrorCode.NOT_COORDINATOR)
+        )
 
     def forget_deleted_topics(self) -> Steps[None]:
         """Delete the state that belongs to topics that no longer exist, if there can be any.

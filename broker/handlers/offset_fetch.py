@@ -4,10 +4,14 @@ Unknown groups, and partitions without a committed offset, are not errors: their
 consumer that asks for stable offsets gets UNSTABLE_OFFSET_COMMIT for partitions whose offset an
 open transaction may still change, and asks again (KIP-447). A member of a consumer group
 names itself, and must have its current epoch (KIP-848).
+
+Consumers start at stable offsets, and those of a former coordinator would make them repeat or skip
+records. So the coordinator first confirms that it has no successor.
 """
 
-from collections.abc import Collection, Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Collection, Coroutine, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Any, NamedTuple
 
 from ...protocol.api.offset_fetch import (
     NO_OFFSET,
@@ -29,7 +33,9 @@ from ..metadata.image import Image, TopicImage
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC, Access
+from ..runtime.outcome import outcome
 from ..runtime.step_type import Steps
+from ..runtime.steps import finish
 from .shared.topics import find_topic
 
 FIRST_VERSION_WITH_GROUPS = 8
@@ -70,17 +76,41 @@ class GroupOffsets(NamedTuple):
 
 def handle(
     exchange: Exchange, request: OffsetFetchRequest, context: Context
-) -> Steps[OffsetFetchResponse]:
+) -> Steps[OffsetFetchResponse] | Coroutine[Any, Any, OffsetFetchResponse]:
     """Return the committed offsets of each group, from memory: it has only replicated offsets."""
+    if request.require_stable:
+        return _confirm_and_fetch(exchange, request, context)
+    return _fetch(exchange, request, context, {})
+
+
+async def _confirm_and_fetch(
+    exchange: Exchange, request: OffsetFetchRequest, context: Context
+) -> OffsetFetchResponse:
+    errors: dict[str, ErrorCode] = {}
+    for group_id in [each.group_id for each in request.groups] or [request.group_id]:
+        confirm = partial(context.groups.confirm, group_id, result=ErrorCode.NONE)
+        errors[group_id] = await outcome(confirm)
+    return await finish(_fetch(exchange, request, context, errors))
+
+
+def _fetch(
+    exchange: Exchange,
+    request: OffsetFetchRequest,
+    context: Context,
+    errors: Mapping[str, ErrorCode],
+) -> Steps[OffsetFetchResponse]:
+    """Read the offsets of the groups, except for those that have an error in `errors`."""
     access = exchange.session.access
     if exchange.version >= FIRST_VERSION_WITH_GROUPS:
         response = OffsetFetchResponse()
         for wanted in request.groups:
-            group = _fetch_group(wanted, request.require_stable, exchange, context)
+            group = _fetch_group(wanted, request.require_stable, exchange, context, errors)
             response.groups.append(group)
             yield 1 + sum(len(topic.partitions) for topic in group.topics)
         return response
-    error, found = _find(request.group_id, Identity(""), request.require_stable, access, context)
+    error, found = _find(
+        request.group_id, Identity(""), request.require_stable, access, context, errors
+    )
     topics = request.topics
     if topics is None:
         asked = found.by_topic()
@@ -105,9 +135,14 @@ def handle(
 
 
 def _find(
-    group_id: str, sender: Identity, require_stable: bool, access: Access, context: Context
+    group_id: str,
+    sender: Identity,
+    require_stable: bool,
+    access: Access,
+    context: Context,
+    errors: Mapping[str, ErrorCode],
 ) -> tuple[ErrorCode, GroupOffsets]:
-    found = context.groups.find(group_id)
+    found = errors.get(group_id) or context.groups.find(group_id)
     if isinstance(found, ErrorCode):
         return found, GroupOffsets(Offsets(), access)
     if found is not None and (error := found.group.check_fetch(sender)):
@@ -131,10 +166,16 @@ def _old_partition(
 
 
 def _fetch_group(
-    group: OffsetFetchRequestGroup, require_stable: bool, exchange: Exchange, context: Context
+    group: OffsetFetchRequestGroup,
+    require_stable: bool,
+    exchange: Exchange,
+    context: Context,
+    errors: Mapping[str, ErrorCode],
 ) -> OffsetFetchResponseGroup:
     sender = Identity(group.member_id or "", None, group.member_epoch)
-    error, found = _find(group.group_id, sender, require_stable, exchange.session.access, context)
+    error, found = _find(
+        group.group_id, sender, require_stable, exchange.session.access, context, errors
+    )
     if error:
         return OffsetFetchResponseGroup(group_id=group.group_id, topics=[], error_code=error)
     return OffsetFetchResponseGroup(

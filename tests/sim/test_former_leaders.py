@@ -1,5 +1,6 @@
 """A node that has a successor, but still has its lease, misleads no client."""
 
+import asyncio
 from dataclasses import replace
 from random import Random
 
@@ -8,6 +9,7 @@ import pytest
 from minikafka import Consumer, KafkaTimeout, NewTopic, Producer
 from minikafka.protocol.api import (
     find_coordinator,
+    offset_fetch,
     offset_for_leader_epoch,
 )
 from minikafka.protocol.api.fetch import FetchResponse
@@ -168,5 +170,36 @@ def test_only_the_leader_says_that_an_epoch_is_unknown():
         await nodes.create()
         codes = await nodes.before_and_after(look_up)
         assert codes == (ErrorCode.NONE, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
+    FormerLeader().run(test)
+
+
+async def fetch_offsets(nodes: FormerLeader, group_id: str, *, require_stable: bool = True) -> int:
+    request = offset_fetch.OffsetFetchRequest(
+        groups=[offset_fetch.OffsetFetchRequestGroup(group_id=group_id, topics=None)],
+        require_stable=require_stable,
+    )
+    return (await nodes.ask(request, offset_fetch.OffsetFetchResponse)).groups[0].error_code
+
+
+def test_only_the_coordinator_returns_stable_offsets():
+    async def test(nodes: FormerLeader) -> None:
+        await nodes.create()
+        group_id = await nodes.key_of_old(find_coordinator.GROUP)
+        codes = await nodes.before_and_after(lambda: fetch_offsets(nodes, group_id))
+        assert codes == (ErrorCode.NONE, ErrorCode.NOT_COORDINATOR)
+
+    FormerLeader().run(test)
+
+
+def test_a_silent_follower_delays_stable_offsets_only_until_it_leaves_the_isr():
+    async def test(nodes: FormerLeader) -> None:
+        await nodes.create()
+        group_id = await nodes.key_of_old(find_coordinator.GROUP)
+        nodes.new.lose_power()
+        assert await fetch_offsets(nodes, group_id, require_stable=False) == ErrorCode.NONE
+        async with asyncio.timeout(8):  # Simulated time: a session, and a heartbeat.
+            while await fetch_offsets(nodes, group_id):
+                await asyncio.sleep(0.1)
 
     FormerLeader().run(test)
