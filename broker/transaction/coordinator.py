@@ -232,8 +232,11 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
             match result:
                 case TransactionMetadata():
                     self._write(shard, state, result, done)
-                case ErrorCode():
-                    done(result, state.machine.saved)
+                case ErrorCode.CONCURRENT_TRANSACTIONS:
+                    done(result, None)
+                case ErrorCode():  # Without a write, nothing shows that the state is current.
+                    saved = state.machine.saved
+                    self.confirm(transactional_id, lambda error: done(error, saved), result)
                 case None:
                     self._start(self._change_with_new_id(transactional_id, step, done))
 

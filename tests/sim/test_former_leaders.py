@@ -8,9 +8,16 @@ import pytest
 
 from minikafka import Consumer, KafkaTimeout, NewTopic, Producer
 from minikafka.protocol.api import (
+    end_txn,
     find_coordinator,
+    init_producer_id,
     offset_fetch,
     offset_for_leader_epoch,
+)
+from minikafka.protocol.api.add_partitions_to_txn import (
+    AddPartitionsToTxnRequest,
+    AddPartitionsToTxnResponse,
+    AddPartitionsToTxnTopic,
 )
 from minikafka.protocol.api.fetch import FetchResponse
 from minikafka.protocol.errors import ErrorCode
@@ -201,5 +208,39 @@ def test_a_silent_follower_delays_stable_offsets_only_until_it_leaves_the_isr():
         async with asyncio.timeout(8):  # Simulated time: a session, and a heartbeat.
             while await fetch_offsets(nodes, group_id):
                 await asyncio.sleep(0.1)
+
+    FormerLeader().run(test)
+
+
+async def begin_transaction(nodes: FormerLeader) -> dict:
+    """Let the old leader coordinate a producer; return the fields that name it in requests."""
+    await nodes.create()
+    key = await nodes.key_of_old(find_coordinator.TRANSACTION)
+    request = init_producer_id.InitProducerIdRequest(
+        transactional_id=key, transaction_timeout_ms=60_000
+    )
+    response = await nodes.ask(request, init_producer_id.InitProducerIdResponse)
+    return {"transactional_id": key, "producer_id": response.producer_id, "producer_epoch": 0}
+
+
+@pytest.mark.parametrize(
+    ("has_committed", "code"), [(False, ErrorCode.INVALID_TXN_STATE), (True, ErrorCode.NONE)]
+)
+def test_only_the_coordinator_says_how_a_transaction_has_ended(has_committed, code):
+    """A former one would report the previous commit, although the next transaction is open."""
+
+    async def test(nodes: FormerLeader) -> None:
+        async def commit() -> int:
+            request = end_txn.EndTxnRequest(**producer, committed=True)
+            return (await nodes.ask(request, end_txn.EndTxnResponse, 3)).error_code
+
+        producer = await begin_transaction(nodes)
+        if has_committed:
+            fields = {f"v3_and_below_{name}": value for name, value in producer.items()}
+            topics = [AddPartitionsToTxnTopic(name="orders", partitions=[0])]
+            request = AddPartitionsToTxnRequest(**fields, v3_and_below_topics=topics)
+            await nodes.ask(request, AddPartitionsToTxnResponse, 3)
+            assert await commit() == ErrorCode.NONE
+        assert await nodes.before_and_after(commit) == (code, ErrorCode.NOT_COORDINATOR)
 
     FormerLeader().run(test)
