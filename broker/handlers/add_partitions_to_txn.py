@@ -78,11 +78,14 @@ def _add(
         done({each: error or ErrorCode.OPERATION_NOT_ATTEMPTED for each, error in errors.items()})
         return
     producer = ProducerEpoch(transaction.producer_id, transaction.producer_epoch)
+    if transaction.verify_only:
+        context.transactions.verify(transaction.transactional_id, producer, partitions, done)
+        return
     if not is_from_client:
-        found = context.transactions.verify(transaction.transactional_id, producer, partitions)
+        found = context.transactions.check(transaction.transactional_id, producer, partitions)
         # The previous transaction may lack its markers for a long time, and the responses about
         # other transactions have to wait for this one.
-        if transaction.verify_only or ErrorCode.CONCURRENT_TRANSACTIONS in found.values():
+        if ErrorCode.CONCURRENT_TRANSACTIONS in found.values():
             done(found)
             return
 

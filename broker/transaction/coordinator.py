@@ -118,6 +118,24 @@ class TransactionCoordinator(Coordinator[TransactionShard]):
         )
 
     def verify(
+        self,
+        transactional_id: str,
+        producer: ProducerEpoch,
+        partitions: Collection[TopicPartition],
+        done: Callable[[dict[TopicPartition, ErrorCode]], None],
+    ) -> None:
+        """Like `check`, but a result that would end the transaction is confirmed first."""
+        results = self.check(transactional_id, producer, partitions)
+
+        def confirmed(error: ErrorCode) -> None:
+            done(dict.fromkeys(partitions, error) if error else results)
+
+        if any(each and not each.retriable for each in results.values()):
+            self.confirm(transactional_id, confirmed, ErrorCode.NONE)
+        else:
+            confirmed(ErrorCode.NONE)
+
+    def check(
         self, transactional_id: str, producer: ProducerEpoch, partitions: Collection[TopicPartition]
     ) -> dict[TopicPartition, ErrorCode]:
         """Check for each partition that it belongs to the producer's open transaction."""

@@ -75,8 +75,9 @@ class Participation:
                 lambda error: done(dict.fromkeys(partitions, error)),
             )
         else:
-            results = self._local().verify(transactional_id, producer, partitions)
-            done(dict(results))
+            self._local().verify(
+                transactional_id, producer, partitions, lambda results: done(dict(results))
+            )
 
 
 def _request(

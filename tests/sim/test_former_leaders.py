@@ -20,10 +20,11 @@ from minikafka.protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnTopic,
 )
 from minikafka.protocol.api.fetch import FetchResponse
+from minikafka.protocol.api.produce import ProduceResponse
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import PLAINTEXT
 
-from ..broker.in_process import fetch_request
+from ..broker.in_process import batch_of, fetch_request, produce_request
 from ..support.parts import parts_of
 from .cluster import CLIENT_PORT
 from .machine import Machine
@@ -242,5 +243,21 @@ def test_only_the_coordinator_says_how_a_transaction_has_ended(has_committed, co
             await nodes.ask(request, AddPartitionsToTxnResponse, 3)
             assert await commit() == ErrorCode.NONE
         assert await nodes.before_and_after(commit) == (code, ErrorCode.NOT_COORDINATOR)
+
+    FormerLeader().run(test)
+
+
+def test_only_the_coordinator_says_that_a_transaction_lacks_a_partition():
+    async def test(nodes: FormerLeader) -> None:
+        async def produce() -> int:
+            batch = batch_of(producer=(producer["producer_id"], 0, 0), transactional=True)
+            request = produce_request("orders", batch)
+            request.transactional_id = producer["transactional_id"]
+            response = await nodes.ask(request, ProduceResponse, 9)
+            return response.responses[0].partition_responses[0].error_code
+
+        producer = await begin_transaction(nodes)
+        codes = await nodes.before_and_after(produce)
+        assert codes == (ErrorCode.INVALID_TXN_STATE, ErrorCode.NOT_ENOUGH_REPLICAS)
 
     FormerLeader().run(test)

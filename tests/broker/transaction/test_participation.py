@@ -36,12 +36,12 @@ class Coordinator:
     """The coordinator on this broker: only payments-0 belongs to the transaction."""
 
     def verify(
-        self, name: str, producer: ProducerEpoch, partitions: Collection[TopicPartition]
-    ) -> Results:
+        self, name: str, producer: ProducerEpoch, partitions: Collection[TopicPartition], done
+    ) -> None:
         """Check partitions."""
         assert (name, producer) == ("shop", PRODUCER)
         missing = ErrorCode.TRANSACTION_ABORTABLE
-        return {each: 0 if each[0] == "payments" else missing for each in partitions}
+        done({each: 0 if each[0] == "payments" else missing for each in partitions})
 
     def add_partitions(
         self,
