@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from ...protocol.errors import ErrorCode
 from ..coordinator.coordinator import Coordinator
 from ..coordinator.node_parts import NodeParts
+from ..coordinator.shard import Done
 from ..replica.partition import Partition
 from ..runtime.outcome import outcome
 from ..runtime.step_type import Steps
@@ -32,6 +33,15 @@ if TYPE_CHECKING:
 
 ENTRIES_PER_WRITE = 8
 """An append of its own takes as long as this many entries of a step."""
+_EVICTIONS = (
+    ErrorCode.UNKNOWN_MEMBER_ID,
+    ErrorCode.ILLEGAL_GENERATION,
+    ErrorCode.FENCED_INSTANCE_ID,
+    ErrorCode.FENCED_MEMBER_EPOCH,
+    ErrorCode.STALE_MEMBER_EPOCH,
+    ErrorCode.GROUP_ID_NOT_FOUND,
+)
+"""The errors after which a member gives up its partitions, its commit or its transaction."""
 
 
 class GroupCoordinator(Coordinator[GroupShard]):
@@ -71,6 +81,13 @@ class GroupCoordinator(Coordinator[GroupShard]):
             if isinstance(state, GroupState) and self.consumer.group_of(state) is not None:
                 return self.consumer
         return self.classic
+
+    def confirm_eviction(self, group_id: str, done: Done, result: ErrorCode) -> None:
+        """Pass on the result of a member's request; confirm one that takes its partitions away."""
+        if result in _EVICTIONS:
+            self.confirm(group_id, done, result)
+        else:
+            done(result)
 
     def log_of(self, group_id: str) -> Partition | ErrorCode:
         """Return the partition of `__consumer_offsets` that stores a group, or an error."""

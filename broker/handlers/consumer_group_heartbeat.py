@@ -33,6 +33,12 @@ def handle(exchange: Exchange, request: ConsumerGroupHeartbeatRequest, context: 
     def answer(reply: Reply | Refusal) -> None:
         exchange.answer(_response(reply))
 
+    def confirm(reply: Reply | Refusal) -> None:
+        error = reply.error_code if isinstance(reply, Refusal) else ErrorCode.NONE
+        context.groups.confirm_eviction(
+            request.group_id, lambda code: answer(reply if code == error else Refusal(code)), error
+        )
+
     if refusal := refuse_unless_enabled(context) or _check(request, exchange, context):
         answer(refusal)
         return
@@ -56,7 +62,7 @@ def handle(exchange: Exchange, request: ConsumerGroupHeartbeatRequest, context: 
         may_describe=partial(exchange.session.access.allows, DESCRIBE, TOPIC),
     )
     exchange.session.member = request.group_id, heartbeat.member_id
-    context.groups.consumer.heartbeat(request.group_id, heartbeat, answer)
+    context.groups.consumer.heartbeat(request.group_id, heartbeat, confirm)
 
 
 def _check(

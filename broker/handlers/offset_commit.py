@@ -4,6 +4,8 @@ An unknown partition, or metadata that is too long, is an error of that partitio
 partitions are written in one append, and share its result.
 """
 
+from functools import partial
+
 from ...protocol.api.offset_commit import (
     OffsetCommitRequest,
     OffsetCommitResponse,
@@ -37,4 +39,5 @@ def handle(exchange: Exchange, request: OffsetCommitRequest, context: Context) -
     identity = Identity(
         request.member_id, request.group_instance_id, request.generation_id_or_member_epoch
     )
-    context.groups.offsets.commit(request.group_id, identity, requested.commits, done)
+    confirm = partial(context.groups.confirm_eviction, request.group_id, done)
+    context.groups.offsets.commit(request.group_id, identity, requested.commits, confirm)

@@ -17,6 +17,7 @@ on, this request does (KIP-890).
 """
 
 from collections.abc import Callable
+from functools import partial
 
 from ...protocol.api import ApiKey
 from ...protocol.api.txn_offset_commit import (
@@ -61,8 +62,9 @@ def handle(exchange: Exchange, request: TxnOffsetCommitRequest, context: Context
             done(error)
             return
         identity = Identity(request.member_id, request.group_instance_id, request.generation_id)
+        confirm = partial(groups.confirm_eviction, request.group_id, done)
         groups.offsets.commit_in_transaction(
-            request.group_id, identity, producer, requested.commits, done
+            request.group_id, identity, producer, requested.commits, confirm
         )
 
     groups, producer = context.groups, ProducerEpoch(request.producer_id, request.producer_epoch)

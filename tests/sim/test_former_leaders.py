@@ -8,11 +8,19 @@ import pytest
 
 from minikafka import Consumer, KafkaTimeout, NewTopic, Producer
 from minikafka.protocol.api import (
+    consumer_group_heartbeat,
     end_txn,
     find_coordinator,
+    heartbeat,
     init_producer_id,
+    offset_commit,
     offset_fetch,
     offset_for_leader_epoch,
+    txn_offset_commit,
+)
+from minikafka.protocol.api.add_offsets_to_txn import (
+    AddOffsetsToTxnRequest,
+    AddOffsetsToTxnResponse,
 )
 from minikafka.protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnRequest,
@@ -259,5 +267,54 @@ def test_only_the_coordinator_says_that_a_transaction_lacks_a_partition():
         producer = await begin_transaction(nodes)
         codes = await nodes.before_and_after(produce)
         assert codes == (ErrorCode.INVALID_TXN_STATE, ErrorCode.NOT_ENOUGH_REPLICAS)
+
+    FormerLeader().run(test)
+
+
+@pytest.mark.parametrize("api", ["heartbeat", "consumer heartbeat", "commit", "transaction"])
+def test_only_the_coordinator_says_that_a_member_is_unknown(api):
+    async def test(nodes: FormerLeader) -> None:
+        async def beat() -> int:
+            request = heartbeat.HeartbeatRequest(**member, generation_id=3)
+            return (await nodes.ask(request, heartbeat.HeartbeatResponse)).error_code
+
+        async def beat_as_consumer() -> int:
+            new = consumer_group_heartbeat
+            request = new.ConsumerGroupHeartbeatRequest(**member, member_epoch=3)
+            return (await nodes.ask(request, new.ConsumerGroupHeartbeatResponse)).error_code
+
+        async def commit() -> int:
+            offset = offset_commit.OffsetCommitRequestPartition(**position)
+            topics = [offset_commit.OffsetCommitRequestTopic(name="orders", partitions=[offset])]
+            request = offset_commit.OffsetCommitRequest(
+                **member, generation_id_or_member_epoch=3, topics=topics
+            )
+            response = await nodes.ask(request, offset_commit.OffsetCommitResponse, 8)
+            return response.topics[0].partitions[0].error_code
+
+        async def commit_in_transaction() -> int:
+            txn = txn_offset_commit
+            offset = txn.TxnOffsetCommitRequestPartition(**position)
+            topics = [txn.TxnOffsetCommitRequestTopic(name="orders", partitions=[offset])]
+            request = txn.TxnOffsetCommitRequest(
+                **member, **producer, generation_id=3, topics=topics
+            )
+            response = await nodes.ask(request, txn.TxnOffsetCommitResponse, 3)
+            return response.topics[0].partitions[0].error_code
+
+        producer = await begin_transaction(nodes)
+        group_id = await nodes.key_of_old(find_coordinator.GROUP)
+        await nodes.ask(
+            AddOffsetsToTxnRequest(**producer, group_id=group_id), AddOffsetsToTxnResponse
+        )
+        member = {"group_id": group_id, "member_id": "joined-at-the-successor"}
+        position = {"partition_index": 0, "committed_offset": 1}
+        ask, code = {
+            "heartbeat": (beat, ErrorCode.UNKNOWN_MEMBER_ID),
+            "consumer heartbeat": (beat_as_consumer, ErrorCode.GROUP_ID_NOT_FOUND),
+            "commit": (commit, ErrorCode.ILLEGAL_GENERATION),
+            "transaction": (commit_in_transaction, ErrorCode.ILLEGAL_GENERATION),
+        }[api]
+        assert await nodes.before_and_after(ask) == (code, ErrorCode.NOT_COORDINATOR)
 
     FormerLeader().run(test)
