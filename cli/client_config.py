@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 Command = TypeVar("Command", bound=Callable[..., Any])
 
 VARIABLE: Final = "MINIKAFKA_CLIENT_CONFIG"
-_LOOPBACK: Final = ("localhost", "127.0.0.1", "::1")
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +35,9 @@ class ClientConfig:
 
     def is_for(self, servers: str) -> bool:
         """Return whether the file names one of these brokers."""
-        return bool(self.servers) and not _addresses(self.servers).isdisjoint(_addresses(servers))
+        from ..client.options.address import is_for_others
+
+        return bool(self.servers) and not is_for_others(self.properties, servers)
 
 
 def client_config_option(
@@ -75,12 +76,12 @@ def read_client_config(path: str, is_from_variable: bool = False) -> ClientConfi
     """Read a file, and the certificates that it names; raises ValueError."""
     # Imported on use: `minikafka serve` has the option too.
     from ..client.options.config import parse_servers
-    from ..client.options.config_file import SERVERS_NAMES, read_settings
+    from ..client.options.config_file import read_settings, servers_in
     from ..client.options.security import connector_of
     from ..client.options.security_options import security_options_of
 
     properties = read_settings(path)
-    servers = next(filter(None, map(properties.get, SERVERS_NAMES)), "")
+    servers = servers_in(properties)
     try:
         if servers:
             parse_servers(servers)
@@ -88,10 +89,3 @@ def read_client_config(path: str, is_from_variable: bool = False) -> ClientConfi
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from error
     return ClientConfig(servers, connector, properties, is_from_variable, path)
-
-
-def _addresses(servers: str) -> set[tuple[str, int]]:
-    from ..client.options.config import parse_servers
-
-    found = ((host.lower().removesuffix("."), port) for host, port in parse_servers(servers))
-    return {(_LOOPBACK[0] if host in _LOOPBACK else host, port) for host, port in found}

@@ -107,7 +107,7 @@ class AdminClient(Client[Network]):
     def __init__(
         self,
         *,
-        bootstrap_servers: str | list[str] = "localhost:9092",
+        bootstrap_servers: str | list[str] | None = None,
         client_id: str = "minikafka",
         request_timeout_ms: int = 30_000,
         retry_backoff_ms: int = 100,
@@ -118,7 +118,8 @@ class AdminClient(Client[Network]):
         """Check the options; raises ValueError or TypeError. `start` opens the connections.
 
         Args:
-            bootstrap_servers: One or more brokers, as a list or separated by commas.
+            bootstrap_servers: One or more brokers, as a list or separated by commas. By default,
+                `start` reads the environment; see docs/client-reference.md#the-address.
             client_id: The name of the client in the logs of the broker.
             request_timeout_ms: The time limit of a request. If a quota delays a producer or a
                 consumer, the delay is added, up to 2 minutes.

@@ -99,7 +99,7 @@ class Cluster(Client[Running]):
     def __init__(
         self,
         *,
-        bootstrap_servers: str | list[str] = "localhost:9092",
+        bootstrap_servers: str | list[str] | None = None,
         client_id: str = "minikafka",
         request_timeout_ms: int = 30_000,
         retry_backoff_ms: int = 100,

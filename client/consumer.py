@@ -99,7 +99,7 @@ class Consumer(Client[ConsumerSession]):
     def __init__(
         self,
         *topics: str,
-        bootstrap_servers: str | list[str] = "localhost:9092",
+        bootstrap_servers: str | list[str] | None = None,
         client_id: str = "minikafka",
         group_id: str | None = None,
         group_instance_id: str | None = None,
@@ -259,11 +259,6 @@ class Consumer(Client[ConsumerSession]):
     def isolation_level(self) -> IsolationLevel:
         """Return the option `isolation_level`."""
         return "read_committed" if self._isolation else "read_uncommitted"
-
-    @property
-    def bootstrap_servers(self) -> list[str]:
-        """The bootstrap servers from the options, as HOST:PORT."""
-        return [f"{host}:{port}" for host, port in self._network_settings.bootstrap_servers]
 
     async def start(self) -> Self:
         """Find the cluster and the topics; without a group, also the position in each partition.

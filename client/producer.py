@@ -12,7 +12,7 @@ Invariants:
 - Records of one partition are written in the order of their `send` calls.
 - Every delivery ends within `delivery_timeout_ms` plus the time of one request.
 - Every wait has a time limit, and a timeout error that names what was missing.
-- The error of a record is raised by its delivery, or logged if the program never checks that.
+- The error of a record is raised by its delivery, or by `close` if the program never checks that.
 - Memory use: `buffer_memory_bytes` for encoded records, the overhead that produce/accumulator
   describes, and for each broker one request of `max_request_bytes` that waits for the socket.
 
@@ -25,6 +25,7 @@ Left out: two-phase commit (KIP-939).
 import asyncio
 import contextlib
 import logging
+import sys
 import time
 from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
@@ -97,7 +98,7 @@ class Producer(Client["_Running"]):
     def __init__(
         self,
         *,
-        bootstrap_servers: str | list[str] = "localhost:9092",
+        bootstrap_servers: str | list[str] | None = None,
         client_id: str = "minikafka",
         acks: Acks = "all",
         enable_idempotence: bool | None = None,
@@ -232,10 +233,12 @@ class Producer(Client["_Running"]):
         This does not close: the program may now fail, and cancel all tasks in the middle of it.
         """
         if self._running is not None:
+            self._prepare_close(raises_unseen=False)
             sender = self._running.sender
             sender.refusal = sender.refusal or ClientNotRunning("SIGTERM is ending the process")
             with contextlib.suppress(KafkaError):
                 await self.flush(END_S)
+            sender.unseen_errors.log()
             self._lifetime.abandon()
         sigterm.discard(self)
 
@@ -265,19 +268,38 @@ class Producer(Client["_Running"]):
         Without a timeout, this takes until each record is delivered or `delivery_timeout_ms` has
         passed. Aborts an open transaction. The producer is closed in any case.
 
+        Raises the first error of a record whose result the program has neither waited for nor given
+        a callback, except in transactions. While another exception is being raised or handled, that
+        error is only logged.
+
         If an `async with` block ends with an exception, the producer gives up after 5 seconds.
         """
-        if self._running is None:
+        if (running := self._running) is None:
             return
         self._lifetime.check_loop()
-        sender = self._running.sender
+        self._prepare_close(raises_unseen=sys.exception() is None)
+        sender = running.sender
         try:
-            if isinstance(sender, TransactionalSender):
-                await self._abort_within(sender, timeout)
-            else:
-                await self.flush(timeout)
+            try:
+                if isinstance(sender, TransactionalSender):
+                    await self._abort_within(sender, timeout)
+                else:
+                    await self.flush(timeout)
+            finally:
+                await self._stop()
+            if running.raises_unseen:
+                sender.unseen_errors.raise_first()
         finally:
-            await self._stop()
+            sender.unseen_errors.log()
+
+    async def _end(self) -> None:
+        self._prepare_close(raises_unseen=False)
+        await self.close()
+
+    def _prepare_close(self, *, raises_unseen: bool) -> None:
+        """Decide whether `close` raises an unseen error or logs it; the first decision counts."""
+        if self._running is not None and self._running.raises_unseen is None:
+            self._running.raises_unseen = raises_unseen
 
     async def _stop(self) -> None:
         running, self._running = self._running, None
@@ -294,6 +316,7 @@ class Producer(Client["_Running"]):
         traceback: TracebackType | None,
     ) -> None:
         """Close; after an error, for CLOSE_AFTER_ERROR_S at most, as the cluster may be down."""
+        self._prepare_close(raises_unseen=error is None)
         if error is None:
             await self.close()
             return
@@ -372,8 +395,7 @@ class Producer(Client["_Running"]):
             running.sender.wake()
             if result == BATCH_FULL:
                 self._partitioner.batch_full(topic)
-                # Let the sender run, since a loop of sends would fill the buffer first.
-                await sleep(0)
+                await _let_sender_run(delivery)
         return delivery
 
     async def send_and_wait(
@@ -445,7 +467,7 @@ class Producer(Client["_Running"]):
             raise _wrong_type(topic, key, value, error) from error
         if result == BATCH_FULL:
             self._partitioner.batch_full(topic)
-            await sleep(0)
+            await _let_sender_run(delivery)
         return delivery
 
     async def flush(self, timeout: float | None = None) -> None:
@@ -635,6 +657,7 @@ class _Running:
         "delay_topics",
         "network",
         "now_ms",
+        "raises_unseen",
         "sender",
         "side_topics",
         "topics",
@@ -645,12 +668,22 @@ class _Running:
         self.network = network
         self.accumulator = accumulator
         self.sender = sender
+        self.raises_unseen: bool | None = None
         self.topics: dict[str, TopicInfo] = network.metadata.topics
         self.append = accumulator.append
         self.waiting = sender.waiting
         self.now_ms = partial(_now_in_loop_ms, network)
         self.side_topics = SideTopics(network, partial(_has_records_for, accumulator))
         self.delay_topics = DelayTopics(network, self.side_topics)
+
+
+async def _let_sender_run(delivery: Delivery) -> None:
+    """Yield after a full batch, since a loop of sends would fill the buffer first."""
+    try:
+        await sleep(0)
+    except asyncio.CancelledError:
+        delivery.cancel()  # The program does not get this delivery, so it cannot check it.
+        raise
 
 
 def _has_records_for(accumulator: Accumulator, topic: str) -> bool:

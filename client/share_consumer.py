@@ -87,7 +87,7 @@ class ShareConsumer(Client[ShareParts]):
         self,
         *topics: str,
         group_id: str,
-        bootstrap_servers: str | list[str] = "localhost:9092",
+        bootstrap_servers: str | list[str] | None = None,
         client_id: str = "minikafka",
         acknowledgement_mode: AcknowledgementMode = "implicit",
         acquire_mode: AcquireMode = "record_limit",
@@ -162,11 +162,6 @@ class ShareConsumer(Client[ShareParts]):
     def group_id(self) -> str:
         """The share group."""
         return self._group_id
-
-    @property
-    def bootstrap_servers(self) -> list[str]:
-        """The bootstrap servers from the options, as HOST:PORT."""
-        return [f"{host}:{port}" for host, port in self._network_settings.bootstrap_servers]
 
     @property
     def lock_timeout_ms(self) -> int | None:

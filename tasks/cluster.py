@@ -1,34 +1,20 @@
-"""Finds the cluster of a queue. The first of these that applies decides:
+"""Finds the cluster of a queue; `client/options/address.py` has the order of the sources.
 
-1. `Overrides.for_all`, which the test kit sets, so that no test reaches a real cluster.
-2. The arguments of the queue.
-3. `Overrides.of_command`: the options -b and --client-config of a worker.
-4. The variables of the commands: MINIKAFKA_BOOTSTRAP, then MINIKAFKA_CLIENT_CONFIG.
-
-Senders and workers alike read the variables at the first use of a queue. So an application can set
-them while it is imported, as `load_dotenv()` does.
+`Overrides.for_all`, which the test kit sets, takes precedence, so that no test reaches a real
+cluster. Senders and workers alike read the variables at the first use of a queue. So an application
+can set them while it is imported, as `load_dotenv()` does.
 """
 
-import logging
-import os
-from collections.abc import Mapping
-from dataclasses import dataclass, field
-from typing import Any
+import weakref
+from dataclasses import dataclass
+from typing import Any, Final
 
-from ..client.options.config import parse_servers
-from ..client.options.config_file import (
-    BOOTSTRAP_VARIABLE,
-    DEFAULT_SERVERS,
-    SERVERS_NAMES,
-    VARIABLE,
-    read_settings,
-)
+from ..client.options.address import ClusterOptions, find_address
+from ..client.options.config_file import DEFAULT_SERVERS
 from ..client.options.security import connector_of
-from ..client.options.security_options import SecurityOptions, security_options_of
+from ..client.options.security_options import SecurityOptions
 from ..client.work.clock import REAL_CLOCK, Clock, time_s
 from ..transport.connector import Connector
-
-log = logging.getLogger("minikafka.tasks")
 
 
 @dataclass(frozen=True, eq=False)
@@ -49,35 +35,6 @@ class QueueCluster:
         return int(time_s(self.clock) * 1000)
 
 
-@dataclass(frozen=True, slots=True)
-class ClusterOptions:
-    """A worker's command-line options for the cluster: its servers (-b) and its client config.
-
-    `variable` is the value of MINIKAFKA_CLIENT_CONFIG if that has named the file. The file may be a
-    pipe, so it is read again only if the application changes the variable.
-    """
-
-    servers: str | None = None
-    config: Mapping[str, str] | None = field(default=None, repr=False)
-    variable: str | None = None
-
-    @classmethod
-    def read(cls, servers: str | None, path: str | None) -> "ClusterOptions":
-        """Check -b, and read the file of --client-config or of the variable; raises ValueError."""
-        if servers is not None:
-            parse_servers(servers)
-        variable = None if path else os.environ.get(VARIABLE)
-        path = path or variable
-        return cls(servers, read_settings(os.fspath(path)) if path else None, variable)
-
-    def settings(self) -> Mapping[str, str]:
-        """Return the properties of the client config that applies now; raises ValueError."""
-        path = os.environ.get(VARIABLE)
-        if self.config is not None and self.variable in (None, path):
-            return self.config
-        return read_settings(path) if path else {}
-
-
 class Overrides:
     """Process-wide settings for where queues connect, from the test kit or the command line."""
 
@@ -85,27 +42,33 @@ class Overrides:
     of_command = ClusterOptions()
 
 
-def find_cluster(servers: str | list[str] | None, security: SecurityOptions) -> QueueCluster:
-    """Return a queue's cluster, from its arguments, the command line and the environment.
+class ClusterFinder:
+    """Finds the cluster of a queue or an outbox at its first use, and remembers it."""
 
-    Raises ValueError for an invalid client config.
-    """
-    if servers and security:
-        return QueueCluster(servers, connector_of(security))
-    given = Overrides.of_command
-    config = given.settings()
-    in_file = next(filter(None, map(config.get, SERVERS_NAMES)), None)
-    in_option = in_file if given.config is not None and given.variable is None else None
-    in_variables = os.environ.get(BOOTSTRAP_VARIABLE) or in_file
-    found = servers or given.servers or in_option or in_variables
-    if not found and servers is not None:  # Unlike a client, a queue accepts an empty list.
-        log.warning(
-            "bootstrap_servers is empty, so the queue uses %s: pass the addresses of your brokers",
-            DEFAULT_SERVERS,
-        )
-    return QueueCluster(
-        found or DEFAULT_SERVERS, connector_of(security or security_options_of(config))
-    )
+    def __init__(self, servers: str | list[str] | None, security: SecurityOptions) -> None:
+        """Take the arguments of the queue or the outbox."""
+        self._servers = servers
+        self._security = security
+        self.found: QueueCluster | None = None
+
+    def __call__(self) -> QueueCluster:
+        """Return the cluster; raises ValueError for an invalid client config."""
+        if (found := self.found) is None:
+            own = connector_of(self._security) if self._security else None
+            address = find_address(self._servers, own, Overrides.of_command, DEFAULT_SERVERS)
+            found = self.found = QueueCluster(*address)
+            if self._servers is None:
+                _WITHOUT_ADDRESS.add(self)
+        return found
+
+
+_WITHOUT_ADDRESS: Final = weakref.WeakSet[ClusterFinder]()
+
+
+def forget_variables() -> None:
+    """Let queues and outboxes without an address read the variables again, at their next use."""
+    for finder in list(_WITHOUT_ADDRESS):
+        finder.found = None
 
 
 def now_s() -> float:

@@ -2,9 +2,10 @@
 
 import contextlib
 import os
+import sys
 import tempfile
 from collections import Counter
-from collections.abc import Generator, Mapping
+from collections.abc import Generator, Iterable, Mapping
 from typing import Final
 
 from ..client.options.config_file import BOOTSTRAP_VARIABLE, VARIABLE
@@ -16,17 +17,28 @@ _open_blocks: Final = Counter[tuple[str, str]]()
 
 
 @contextlib.contextmanager
-def variables_for(client_config: Mapping[str, str]) -> Generator[None]:
-    """In a `with` block, let the variables name the cluster with this config."""
-    # Windows could not open a NamedTemporaryFile a second time.
-    with tempfile.TemporaryDirectory() as directory:
-        with open(os.path.join(directory, "client.properties"), "w", encoding="utf-8") as file:
-            file.writelines(f"{name}={value}\n" for name, value in client_config.items())
-        inner: dict[str, str] = dict.fromkeys(ADDRESS_VARIABLES, client_config["bootstrap.servers"])
+def variables_for(
+    client_config: Mapping[str, str], names: Iterable[str] = ADDRESS_VARIABLES
+) -> Generator[None]:
+    """In a `with` block, let these variables and the client config name this cluster."""
+    inner = dict.fromkeys(names, client_config["bootstrap.servers"])
+    with contextlib.ExitStack() as stack:
         if os.environ.get(VARIABLE) or "security.protocol" in client_config:
-            inner[VARIABLE] = file.name
-        with set_variables(inner):
-            yield
+            # Windows could not open a NamedTemporaryFile a second time.
+            directory = stack.enter_context(tempfile.TemporaryDirectory())
+            inner[VARIABLE] = os.path.join(directory, "client.properties")
+            with open(inner[VARIABLE], "w", encoding="utf-8") as file:
+                file.writelines(f"{name}={value}\n" for name, value in client_config.items())
+        stack.callback(_let_queues_read_again)
+        stack.enter_context(set_variables(inner))
+        _let_queues_read_again()
+        yield
+
+
+def _let_queues_read_again() -> None:
+    """A queue outlives a test, and would keep the address that it has found in an earlier one."""
+    if cluster := sys.modules.get("minikafka.tasks.cluster"):
+        cluster.forget_variables()
 
 
 @contextlib.contextmanager

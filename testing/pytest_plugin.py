@@ -11,8 +11,8 @@ imports the rest of the package only when a test uses a fixture.
 import os
 import re
 import sys
-from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Generator, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 import pytest
@@ -36,6 +36,9 @@ NUMBER_SETTINGS: Final = {
 }
 """These are not fixtures, because many suites have a fixture such as `kafka_port` of their own."""
 ENV_SETTING: Final = "minikafka_env"
+SESSION_FIXTURES: Final = ("kafka_session_broker", "kafka_session_cluster")
+_OUTER: Final = pytest.StashKey[dict[str, str | None]]()
+"""The variables of minikafka as they were before the first broker has started."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -146,10 +149,11 @@ def kafka_session_cluster(
 
 
 @pytest.fixture(autouse=True)
-def _minikafka_variables() -> Iterator[None]:
-    """Keeps a broker's address from later tests; it ends after the test's other fixtures."""
+def _minikafka_variables(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Keeps a broker's address from other tests; it ends after the test's other fixtures."""
     before = dict(os.environ)
-    yield
+    with _variables_of_test(request):
+        yield
     if environment := sys.modules.get(f"{__package__}.environment"):
         environment.remove_leftovers(before)
 
@@ -177,10 +181,34 @@ def _external_kafka() -> "Iterator[ExternalKafka | None]":
         yield kafka
 
 
-def _address_in_variables(kafka: "Kafka", config: pytest.Config) -> AbstractContextManager[None]:
-    names = _setting(config, ENV_SETTING)
-    # A suite may override the session's fixture with an object that lacks `address_in`.
-    return kafka.address_in(*names) if names else nullcontext()
+@contextmanager
+def _variables_of_test(request: pytest.FixtureRequest) -> Generator[None]:
+    """Make the variables independent of the brokers that earlier tests have started."""
+    if used := [name for name in SESSION_FIXTURES if name in request.fixturenames]:
+        with _address_in_variables(request.getfixturevalue(used[0]), request.config):
+            yield
+        return
+    with pytest.MonkeyPatch.context() as patch:
+        for name, value in request.config.stash.get(_OUTER, dict[str, None]()).items():
+            if value is None:
+                patch.delenv(name, raising=False)
+            else:
+                patch.setenv(name, value)
+        yield
+
+
+@contextmanager
+def _address_in_variables(kafka: "Kafka", config: pytest.Config) -> Generator[None]:
+    from ..client.options.config_file import BOOTSTRAP_VARIABLE, VARIABLE
+    from .environment import variables_for
+
+    config.stash.setdefault(
+        _OUTER, {name: os.environ.get(name) for name in (BOOTSTRAP_VARIABLE, VARIABLE)}
+    )
+    # A suite may override the session's fixture with an object that lacks `client_config`.
+    settings = getattr(kafka, "client_config", {"bootstrap.servers": kafka.bootstrap_servers})
+    with variables_for(settings, [BOOTSTRAP_VARIABLE, *(_setting(config, ENV_SETTING) or ())]):
+        yield
 
 
 def _node_id(config: pytest.Config) -> int:

@@ -7,7 +7,7 @@ from typing import Any, Final
 import click
 from click.core import ParameterSource
 
-from ...tasks.cluster import ClusterOptions
+from ...client.options.address import ClusterOptions
 from ...tasks.outbox.service import OutboxService
 from ...tasks.queue import Queue
 from ..client_config import VARIABLE

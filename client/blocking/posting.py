@@ -56,6 +56,11 @@ class PostingProducer(Producer):
         # Another thread could commit the transaction while a posted record is on its way.
         self._can_post = not has_functions and self._transactional_id is None
 
+    async def close_for_caller(self, timeout: float | None, raises_unseen: bool) -> None:
+        """Like `close`; only the caller's thread knows whether it is raising an exception."""
+        self._prepare_close(raises_unseen=raises_unseen)
+        await self.close(timeout)
+
     def prepare(self, key: Any, value: Any) -> tuple[Any, Any]:
         """Return the key and value for `post` or `send_prepared`; runs pure serializers."""
         return super()._serialize(key, value) if self._serializes_in_caller else (key, value)

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import sys
 from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping
 from concurrent.futures import Future
 from datetime import datetime
@@ -75,8 +76,12 @@ class Producer:
 
     start = opening(producer.Producer.start)
     __enter__ = opening(producer.Producer.__aenter__)
-    close = closing(producer.Producer.close)
     __exit__ = closing(producer.Producer.__aexit__)
+    _close = closing(PostingProducer.close_for_caller)
+
+    def close(self, timeout: float | None = None) -> None:
+        """Deliver all sent records, then close; see `minikafka.Producer.close` for the errors."""
+        self._close(timeout, sys.exception() is None and not self.background.is_at_exit)
 
     def send(
         self,

@@ -33,6 +33,10 @@ class RecordFuture(Future[RecordMetadata]):
         super().__init__()
         self._background = background
         self._delivery: Delivery | None = None
+        self._place: tuple[BatchDelivery, int] | None = None
+        """Until the record is written: its batch, and its index before any split."""
+        self._is_seen = log_error is None
+        """Whether the program sees an error, or need not, because it is of our own log line."""
         self._log_error = log_error
         self._context = contextvars.copy_context()
         """The context variables of the sender, for callbacks and logging."""
@@ -41,7 +45,9 @@ class RecordFuture(Future[RecordMetadata]):
     def follow(self, delivery: Delivery) -> Self:
         """In the loop: arrange to get the result of this delivery."""
         batch, index = place_of(delivery)
-        self._delivery = delivery
+        self._delivery, self._place = delivery, (batch, batch.first_index + index)
+        if self._is_seen:
+            self._note_seen()
         if not isinstance(futures := batch.on_done, _BatchFutures):
             futures = batch.on_done = _BatchFutures()
             if batch.is_done:
@@ -61,6 +67,7 @@ class RecordFuture(Future[RecordMetadata]):
             else:
                 fn(self)
 
+        self._note_seen()
         self._background.kept_futures.add(self)
         super().add_done_callback(call)
 
@@ -74,7 +81,15 @@ class RecordFuture(Future[RecordMetadata]):
         self._begin_wait(timeout)
         return super().exception(timeout)
 
+    def _note_seen(self) -> None:
+        """Keep `close` from raising the record's error; `follow` repeats this if it comes later."""
+        self._is_seen = True
+        if (place := self._place) is not None:
+            place[0].seen.add(place[1])
+
     def _begin_wait(self, timeout: float | None) -> None:
+        if timeout != 0 or self.done():
+            self._note_seen()
         if not self.done():
             self._background.check_caller()
             if timeout != 0:
@@ -104,6 +119,7 @@ class RecordFuture(Future[RecordMetadata]):
             locked.discard(self)
             self._delivery = None
             if batch.error is None:
+                self._place = None
                 self._context.run(self.set_result, batch.metadata(index))
             else:
                 self._context.run(self.set_exception, batch.error)
@@ -145,7 +161,7 @@ class _BatchFutures:
 
     def _complete(self, batch: BatchDelivery) -> None:
         batch.on_done = None  # `send_many` may yet add futures, which then need another call.
-        batch.is_reported = True
+        batch.is_logged = True
         if batch.error is not None and self.log_error is not None:
             self.log_error(batch.error)
         for index in range(len(batch.timestamps)):

@@ -9,7 +9,7 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
 `await`. There are some differences:
 
 - `Producer.send` returns a concurrent.futures.Future, which cannot be cancelled. Errors of records
-  are also logged, since a script may never check its futures. After a timeout of `result`, the
+  are logged at once, even if the program checks their futures. After a timeout of `result`, the
   record may still be written. `ShareConsumer.acknowledge` returns nothing: call `commit`.
 - Each call passes through another thread, which takes a tenth of a millisecond or more. `send_many`
   and `getmany` do this once for many records. `Producer.send` does not wait for that thread if the

@@ -143,6 +143,8 @@ def parse_servers(servers: str | list[str] | tuple[str, ...]) -> tuple[tuple[str
     if not isinstance(servers, str | list | tuple):  # pyright: ignore[reportUnnecessaryIsInstance]
         raise TypeError(f"bootstrap_servers must be a str or a list of str, not {servers!r}")
     texts = servers.split(",") if isinstance(servers, str) else list(servers)
+    if not texts:
+        raise ValueError("bootstrap_servers is empty: pass the address of at least one broker")
     texts = [text for text in texts if text.strip()] or texts  # "a:1," is a list of one.
     addresses: list[tuple[str, int]] = []
     for text in (_PROTOCOL_PREFIX.sub("", text.strip()) for text in texts):

@@ -16,7 +16,7 @@ from .security_options import is_security_name
 
 VARIABLE: Final = "MINIKAFKA_CLIENT_CONFIG"
 BOOTSTRAP_VARIABLE: Final = "MINIKAFKA_BOOTSTRAP"
-"""For commands and queues; it takes precedence over the servers in the file."""
+"""It takes precedence over the servers in the file."""
 DEFAULT_SERVERS: Final = "127.0.0.1:9092"
 SERVERS_NAMES: Final = ("bootstrap.servers", "metadata.broker.list")
 GROUP_PROTOCOL: Final = "group.protocol"
@@ -62,6 +62,11 @@ def read_settings(path: str) -> dict[str, str]:
         if name.endswith(".location"):
             settings[name] = _locate(value, path)
     return settings
+
+
+def servers_in(settings: Mapping[str, str]) -> str:
+    """Return the bootstrap servers; "" if the file names none."""
+    return next(filter(None, map(settings.get, SERVERS_NAMES)), "")
 
 
 def group_protocol_in(settings: Mapping[str, str]) -> Literal["classic", "consumer"]:

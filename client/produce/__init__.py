@@ -9,5 +9,6 @@ size_limits   tells a batch that is too large from an outage
 transactional_sender   the same in transactions, which it also begins and ends
 transaction   the rules for these
 delivery      what `send` returns: the record's offset, when it is known
+unseen_errors   the errors that the program has not checked, for `close` to raise
 in_flight     counts the deliveries of a program that sends many records
 """

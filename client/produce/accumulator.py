@@ -652,20 +652,22 @@ class BatchDelivery:
     """The outcome of a batch: its base offset, or an error."""
 
     __slots__ = (
+        "__weakref__",
         "append_time_ms",
         "base_offset",
         "cancelled",
         "error",
         "first_index",
         "is_done",
-        "is_reported",
+        "is_logged",
         "loop",
         "on_done",
+        "on_free",
         "on_wait",
         "part_ends",
         "partition",
         "parts",
-        "retrieved",
+        "seen",
         "timestamps",
         "topic",
         "waiting",
@@ -680,8 +682,8 @@ class BatchDelivery:
         self.timestamps = array("q")
         """The timestamp of each record."""
         self.is_done = False
-        self.is_reported = False
-        """Whether the program gets the error in another way, such as from its transaction."""
+        self.is_logged = False
+        """Whether the error was logged, or the program gets it from `close` or its transaction."""
         self.parts: tuple[BatchDelivery, ...] = ()
         """The deliveries that replace this one after its batch was split."""
         self.part_ends: tuple[int, ...] = ()
@@ -690,6 +692,8 @@ class BatchDelivery:
         """For a part, the index that its first record had before any split."""
         self.on_done: Callable[[BatchDelivery], object] | None = None
         """Called with this delivery when it has its outcome, or with each of its parts."""
+        self.on_free: Callable[[BatchDelivery], object] | None = None
+        """Called when the last reference is gone, so that the program cannot see an error."""
         self.on_wait: Callable[[BatchDelivery], object] | None = None
         """Called by `note_wait`, until the batch is done or split."""
         self.base_offset = NO_OFFSET
@@ -698,8 +702,11 @@ class BatchDelivery:
         self.error: BaseException | None = None
         self.cancelled: frozenset[int] = frozenset()
         """The indexes of the cancelled deliveries."""
-        self.retrieved: set[int] = set()
-        """The indexes of the errors that the user has retrieved."""
+        self.seen: set[int] = set()
+        """The records whose errors the program sees, by their indexes before any split.
+
+        The parts share this set, so another thread can add to it while the batch is split.
+        """
         self.waiting: dict[int, list[tuple[Callback, Schedule]]] = {}
         """For each record's index its callbacks, each with the function that schedules it."""
 
@@ -721,22 +728,33 @@ class BatchDelivery:
         self.append_time_ms = append_time_ms
         self._finish()
 
+    @property
+    def unseen_count(self) -> int:
+        """Return how many records have failed without the program seeing it."""
+        indexes = range(self.first_index, self.first_index + len(self.timestamps))
+        return 0 if self.error is None else sum(each not in self.seen for each in indexes)
+
     def __del__(self) -> None:
-        """Log an error that the user never retrieved."""
-        unseen = len(self.timestamps) - len(self.retrieved)
-        if self.error is not None and unseen and not self.is_reported:
-            name = f"{self.topic}-{self.partition}"
+        """Report an error that the program has never seen."""
+        if self.on_free is not None:
+            self.on_free(self)
+        self.log_unseen()
+
+    def log_unseen(self) -> None:
+        """Log an error that the program has not seen, at most once."""
+        if self.error is not None and not self.is_logged and (count := self.unseen_count):
+            self.is_logged = True
             log.error(
                 "%d records for %s were not delivered: %s; the program never awaited their results",
-                unseen,
-                name,
+                count,
+                f"{self.topic}-{self.partition}",
                 self.error,
             )
 
     def fail(self, error: BaseException) -> None:
         """Mark the records as failed: their deliveries raise this error."""
         self.error = error
-        self.retrieved.update(self.waiting, self.cancelled)
+        self.seen.update(self.first_index + index for index in (*self.waiting, *self.cancelled))
         self._finish()
 
     def split(self, counts: Sequence[int]) -> "tuple[BatchDelivery, ...]":
@@ -745,7 +763,7 @@ class BatchDelivery:
         self.part_ends = tuple(accumulate(counts))
         begin = 0
         for part, end in zip(self.parts, self.part_ends, strict=True):
-            part.loop, part.on_done = self.loop, self.on_done
+            part.loop, part.on_done, part.seen = self.loop, self.on_done, self.seen
             part.first_index = self.first_index + begin
             part.timestamps = self.timestamps[begin:end]
             part.cancelled = frozenset(
@@ -771,7 +789,7 @@ class BatchDelivery:
     def error_of(self, index: int) -> BaseException | None:
         """Return the error of this record, and note that it was retrieved."""
         if self.error is not None:
-            self.retrieved.add(index)
+            self.seen.add(self.first_index + index)
         return self.error
 
     def cancel(self, index: int) -> None:

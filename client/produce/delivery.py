@@ -9,7 +9,7 @@ real future for each record would cost more than encoding the record. Kafka's Ja
 same pair: FutureRecordMetadata and ProduceRequestResult.
 
 Cancelling a Delivery ends the waiting; the record is sent anyway. If a record fails and its error
-is never retrieved, the error is logged, as asyncio does for futures.
+is never retrieved, the error is logged, as asyncio does for futures, and `close` raises it.
 """
 
 import asyncio
@@ -85,6 +85,7 @@ class Delivery:
     def cancel(self, msg: object = None) -> bool:
         """Cancel the waiting for this record, which is sent anyway; return False if it is done."""
         if self.done():
+            self._batch.error_of(self._index)  # The program no longer wants to know.
             return False
         self._batch.cancel(self._index)
         return True
@@ -103,6 +104,7 @@ class Delivery:
             return loop.call_soon(callback, self, context=context)
 
         if self.done():
+            self._batch.error_of(self._index)  # The callback sees the error.
             schedule()
         else:
             self._batch.waiting.setdefault(self._index, []).append((callback, schedule))

@@ -236,7 +236,7 @@ class TransactionalSender(Sender):
     def _fail(self, batch: ProducerBatch, error: KafkaError) -> None:
         """Resolve the batch's deliveries with an error, after which there can be no commit."""
         super()._fail(batch, error)
-        batch.delivery.is_reported = True
+        batch.delivery.is_logged = True
         self._fail_transaction(error)
 
     def _fail_transaction(self, error: KafkaError, *, is_fatal: bool = False) -> None:

@@ -4,10 +4,10 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from ...client.consumer import GroupProtocol
+from ...client.options.address import ClusterOptions
 from ...client.work.runners import Concurrency, Inline, Processes, Tasks, Threads, slots_of
 from ...client.work.service import STOP_TIMEOUT_S
 from ...transport.addresses import Address, host_and_port, is_loopback
-from ..cluster import ClusterOptions
 
 MAX_TIMEOUT_S: Final = 7 * 24 * 3600
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from functools import partial
 from typing import Any, cast
 
+from ...client.options.address import is_for_others
 from ...client.options.config_file import group_protocol_in
 from ...client.work.calls import LoadedByChild
 from ...client.work.handler import Handler, may_be_async
@@ -81,7 +82,9 @@ def _load_in_child(load: Loader, name: str, options: ServiceOptions) -> Handler:
 
 def _service_of(name: str, queue: Queue, load: Loader, options: ServiceOptions) -> Service:
     _check_fit(queue, options)
-    protocol = options.group_protocol or group_protocol_in(options.cluster.settings())
+    config = options.cluster.settings()
+    is_foreign = is_for_others(config, queue.bootstrap_servers)
+    protocol = options.group_protocol or group_protocol_in({} if is_foreign else config)
     options.check_session_timeout(protocol)
     concurrency = options.concurrency_or(default_concurrency(queue))
     in_child = loaded_by_child(queue.handle, load, name, options)

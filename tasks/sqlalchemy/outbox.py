@@ -6,7 +6,6 @@ connections, async or not. The events named "commit" come before the commit, or 
 """
 
 from collections.abc import Iterable
-from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Unpack, cast
 
 import sqlalchemy as sa
@@ -19,7 +18,7 @@ from sqlalchemy.pool import ConnectionPoolEntry
 from ...client.options.config import parse_servers, suggest_keywords
 from ...client.options.security_options import SecurityOptions
 from ...client.producer import Headers
-from ..cluster import Overrides, QueueCluster, find_cluster
+from ..cluster import ClusterFinder, Overrides, QueueCluster
 from ..job import MAX_ENVELOPE_BYTES, Job
 from ..outbox.courier import MAX_WAITING, Courier
 from ..outbox.database import SQLITE, TABLE
@@ -66,8 +65,7 @@ class Outbox:
         self._couriers: dict[str | None, Courier] = {}
         self._database = AlchemyDatabase(self._engine, self.table)
         self._sessions = Sessions(self._engine, self.table, self._database)
-        own_cluster = cache(partial(find_cluster, bootstrap_servers, security))
-        self._own = Destination(bootstrap_servers, own_cluster)
+        self._own = Destination(bootstrap_servers, ClusterFinder(bootstrap_servers, security))
         self._follows_queues = bootstrap_servers is None and not security
         self._destinations: dict[str, Destination] = {}
         self.service: OutboxService[Any] = OutboxService(self._database, self._cluster)

@@ -2,9 +2,9 @@
 
 import pytest
 
-from minikafka.client.options.config_file import DEFAULT_SERVERS
+from minikafka.client.options.address import ClusterOptions
 from minikafka.tasks import Queue, kit_brokers
-from minikafka.tasks.cluster import ClusterOptions, Overrides
+from minikafka.tasks.cluster import Overrides
 
 SOURCES = ["argument", "option", "file-of-option", "variable", "file-of-variable", "earlier-file"]
 
@@ -32,14 +32,3 @@ def test_a_port_is_that_of_the_kit_only_on_this_machine_and_while_its_broker_exi
         kit_brokers.note_kit_broker(7, exists)
         assert kit_brokers.are_kit_brokers([("127.0.0.1", 7)]) is exists
         assert not kit_brokers.are_kit_brokers([("127.0.0.1", 7), ("192.0.2.1", 7)])
-
-
-@pytest.mark.parametrize(
-    ("servers", "variable", "warnings"), [([], "", 1), ([], "kafka:1", 0), (None, "", 0)]
-)
-def test_an_empty_list_warns_if_it_leads_to_the_default(
-    servers, variable, warnings, monkeypatch, caplog
-):
-    monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", variable)
-    found = Queue("mail", bootstrap_servers=servers).cluster.servers
-    assert (found, len(caplog.records)) == (variable or DEFAULT_SERVERS, warnings)

@@ -41,6 +41,41 @@ def test_broker(kafka_broker, kafka_registry):
     assert "3 passed" in run_pytest(tmp_path, program, *(f"-ominikafka_{s}" for s in settings))
 
 
+def test_clients_and_queues_without_an_address_use_the_broker_of_their_test(
+    tmp_path: Path, closed_address: str
+):
+    program = f"""
+import os
+import pytest
+from minikafka.sync import Producer
+from minikafka.tasks import Queue
+
+os.environ["MINIKAFKA_BOOTSTRAP"] = REAL = {closed_address!r}
+mail, other = Queue("mail"), Queue("other", bootstrap_servers=REAL)
+welcome = mail.task(name="welcome")(lambda: None)
+
+@pytest.fixture(scope="module")
+def producer(kafka_session_broker):
+    with Producer() as producer:
+        yield producer
+
+@pytest.mark.parametrize("fixture", [None, "kafka_broker", "kafka_broker", None])
+def test_queue(request, fixture):
+    if fixture:
+        broker = request.getfixturevalue(fixture)
+        welcome.enqueue()
+        assert len(broker.records(mail.names.topic)) == 1
+    else:
+        assert mail.cluster.servers == REAL
+    assert other.cluster.servers == REAL
+
+def test_client(producer, kafka_broker):
+    producer.send_and_wait("orders", b"pears")
+    assert len(kafka_broker.records("orders")) == 1
+"""
+    assert "5 passed" in run_pytest(tmp_path, program)
+
+
 def test_monkeypatch_leaves_no_address_for_later_tests(tmp_path: Path):
     program = """
 import os

@@ -5,6 +5,7 @@ from collections.abc import AsyncGenerator, Callable, Container
 from contextlib import AsyncExitStack, aclosing
 from typing import NamedTuple, Unpack
 
+from ...options.address import find_address
 from ...options.config import parse_servers, suggest_keywords
 from ...options.security import connector_of
 from ...options.security_options import SecurityOptions
@@ -27,7 +28,7 @@ class DeadLetterTopic:
         self,
         topic: str,
         *,
-        bootstrap_servers: str | list[str] = "localhost:9092",
+        bootstrap_servers: str | list[str] | None = None,
         client_id: str = "minikafka",
         request_timeout_ms: int = 30_000,
         **security: Unpack[SecurityOptions],
@@ -38,11 +39,13 @@ class DeadLetterTopic:
         options are `bootstrap_servers`, `client_id`, `request_timeout_ms`, and those for TLS and
         SASL. `minikafka.sync` has this class too.
         """
-        parse_servers(bootstrap_servers)
+        if bootstrap_servers is not None:
+            parse_servers(bootstrap_servers)
         self._topic = topic
-        self._clients = Clients(
-            bootstrap_servers, client_id, request_timeout_ms, connector_of(security)
-        )
+        self._servers = bootstrap_servers
+        self._has_security = bool(security)
+        self._connector = connector_of(security)
+        self._options = client_id, request_timeout_ms
 
     async def letters(
         self,
@@ -130,10 +133,14 @@ class DeadLetterTopic:
 
     @contextlib.asynccontextmanager
     async def _open(self) -> AsyncGenerator[Run]:
+        servers, connector = self._servers, self._connector
+        if servers is None:
+            servers, connector = find_address(None, connector if self._has_security else None)
+        clients = Clients(servers, *self._options, connector)
         async with AsyncExitStack() as stack:
-            admin = self._clients.admin()
+            admin = clients.admin()
             await stack.enter_async_context(admin)
             (topic,) = await admin.describe_topics([self._topic])
-            run = Run(topic, self._clients, admin, stack)
+            run = Run(topic, clients, admin, stack)
             await run.start()
             yield run

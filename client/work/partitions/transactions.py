@@ -109,6 +109,8 @@ class WorkTransactions(WorkCommits):
         await super().start()
         if self._is_own:
             self._in_doubt = None  # The start completes or aborts an earlier transaction.
+            if not {*self._consumer.bootstrap_servers} <= {*self._producer.bootstrap_servers}:
+                self._producer = self._new_producer()  # The variables have named another cluster.
             await self._producer.start()
 
     async def close(self) -> None:

@@ -11,11 +11,11 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 from django.db import connections
 
 from ....client.errors import AuthenticationFailed, CannotConnect, KafkaError, WrongSecurityProtocol
+from ....client.options.address import ClusterOptions
 from ....client.work.service import HANDLERS, STOP_TIMEOUT_S
 from ....hosting.printable import printable
 from ....hosting.system.first_process import leave_first_process
 from ....hosting.system.sockets import new_loop
-from ....tasks.cluster import ClusterOptions
 from ....tasks.service.logs import FORMATS, LEVELS
 from ....tasks.service.options import (
     MAX_TIMEOUT_S,

@@ -138,7 +138,8 @@ async def test_closing_for_the_program_has_a_time_limit(scripted, monkeypatch, c
     delivery = await producer.send("t", b"v")
     await lifetime.end_open_clients()
     assert isinstance(delivery.exception(), KafkaError)
-    assert [each.levelname for each in caplog.records] == ["WARNING"]
+    assert [each.levelname for each in caplog.records] == ["ERROR", "WARNING"]
+    assert "1 records for t-0 were not delivered" in caplog.messages[0]
 
 
 @pytest.mark.parametrize(("is_done", "committed"), [(False, {}), (True, {("t", 0): 10})])

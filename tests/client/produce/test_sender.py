@@ -312,7 +312,7 @@ async def test_an_unknown_error_code_is_in_the_message(scripted):
             await producer.send_and_wait("t", b"1")
 
 
-async def test_an_error_that_is_never_retrieved_is_logged(scripted, caplog):
+async def test_an_error_that_is_never_retrieved_is_logged_and_raised(scripted, caplog):
     scripted.handlers[PRODUCE] = produce_with(*[ErrorCode.INVALID_RECORD] * 2)
     async with producer_of(scripted) as producer:
         await producer.send_many("t", [b"1", b"2"])
@@ -322,6 +322,8 @@ async def test_an_error_that_is_never_retrieved_is_logged(scripted, caplog):
         caplog.clear()
         with pytest.raises(KafkaError):
             await producer.send_and_wait("t", b"3")
+        with pytest.raises(KafkaError, match="t-0"):
+            await producer.close()
     assert caplog.records == []
 
 

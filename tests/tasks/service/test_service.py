@@ -3,8 +3,8 @@
 import pytest
 
 from minikafka import Processes, Threads
+from minikafka.client.options.address import ClusterOptions
 from minikafka.tasks import Queue
-from minikafka.tasks.cluster import ClusterOptions
 from minikafka.tasks.service import starting
 from minikafka.tasks.service.options import ServiceOptions, WrongUsage
 

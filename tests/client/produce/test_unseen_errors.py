@@ -1,0 +1,197 @@
+"""`close` raises the first error of a record that the program has not seen."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import gc
+import signal
+import subprocess
+import sys
+import uuid
+import weakref
+
+import pytest
+
+import minikafka
+from minikafka import KafkaError, NewTopic, sync
+from minikafka.client.produce.accumulator import BatchDelivery
+from minikafka.client.produce.delivery import Delivery
+from minikafka.client.produce.unseen_errors import UnseenErrors
+from minikafka.protocol.errors import InvalidRecord, MessageTooLarge
+
+from ...support.waiting import DEADLINE_S
+
+pytestmark = pytest.mark.broker_process
+
+
+@pytest.fixture
+def options(shared_broker):
+    return {"bootstrap_servers": shared_broker.bootstrap_servers}
+
+
+@pytest.fixture
+def topic(options):
+    """A topic that refuses records without a key, and large ones."""
+    name = f"strict-{uuid.uuid4().hex}"
+    configs = {"cleanup.policy": "compact", "max.message.bytes": "500"}
+    with sync.AdminClient(**options) as admin:
+        admin.create_topics([NewTopic(name, 1, 1, configs)])
+    return name
+
+
+def count_in(error):
+    (note,) = error.__notes__
+    return int(note.rpartition(" ")[2])
+
+
+def failed_batch(unseen, name, count=2):
+    batch = BatchDelivery(name, 0)
+    batch.timestamps.extend(range(count))
+    batch.fail(KafkaError(name))
+    unseen.add(batch)
+    return batch
+
+
+def test_the_first_error_counts_whenever_its_batch_is_freed():
+    unseen = UnseenErrors()
+    seen, first = failed_batch(unseen, "seen", 1), failed_batch(unseen, "first")
+    references = [weakref.ref(failed_batch(unseen, "later")) for _ in range(100)]
+    assert not any(each() for each in references)
+    Delivery(seen, 0).exception()
+    Delivery(first, 1).exception()
+    with pytest.raises(KafkaError, match="first") as raised:
+        unseen.raise_first()
+    assert count_in(raised.value) == 201
+
+
+async def test_the_end_of_async_with_raises_the_first_error(options, topic):
+    producer = await minikafka.Producer(**options).start()
+    await producer.send_many(topic, [b"1", b"2", b"3"])
+    await producer.flush()
+    await producer.send(topic, bytes(1000), b"key")
+    with pytest.raises(InvalidRecord) as raised:
+        async with producer:
+            pass
+    assert count_in(raised.value) == 4
+    await producer.close()
+    async with producer:
+        await producer.send(topic, b"accepted", b"key")
+
+
+def test_the_end_of_with_raises_the_first_error(options, topic):
+    producer = sync.Producer(**options).start()
+    producer.send(topic, b"accepted", b"key")
+    kept = producer.send(topic, bytes(1000), b"key")  # Their batch is split.
+    concurrent.futures.wait([kept])
+    producer.send(topic, b"refused")
+    producer.flush()
+    with pytest.raises(MessageTooLarge) as raised, producer:
+        pass
+    assert count_in(raised.value) == 2
+    producer.close()
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+@pytest.mark.parametrize("way", ["await", "callback", "cancel"])
+async def test_an_error_of_a_delivery_that_was_seen_is_not_raised(options, topic, way, is_late):
+    async with minikafka.Producer(**options) as producer:
+        delivery = await producer.send(topic, b"refused")
+        if is_late:
+            await producer.flush()
+        if way == "await":
+            with pytest.raises(InvalidRecord):
+                await delivery
+        elif way == "callback":
+            delivery.add_done_callback(lambda _: None)
+        else:
+            delivery.cancel()
+
+
+async def test_a_cancelled_send_does_not_count(options, topic):
+    async with minikafka.Producer(**options, batch_size_bytes=1) as producer:
+        await producer.partitions_for(topic)
+        sending = asyncio.create_task(producer.send_and_wait(topic, b"refused"))
+        await asyncio.sleep(0)
+        sending.cancel()
+        await asyncio.wait([sending])
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+@pytest.mark.parametrize("way", ["result", "exception", "callback"])
+def test_an_error_of_a_future_that_was_seen_is_not_raised(options, topic, way, is_late):
+    with sync.Producer(**options, linger_ms=80_000) as producer:
+        future = producer.send(topic, b"refused")
+        if is_late:
+            producer.flush()
+        if way == "callback":
+            future.add_done_callback(lambda _: None)
+        else:
+            with contextlib.suppress(InvalidRecord, TimeoutError):
+                getattr(future, way)(0.001)
+        del future
+
+
+@pytest.mark.parametrize("in_finally", [False, True])
+async def test_another_exception_is_not_replaced(options, topic, in_finally, caplog):
+    async def with_asyncio(producer):
+        kept.append(await producer.send(topic, b"refused"))
+        async with contextlib.aclosing(Closer(producer)) if in_finally else producer:
+            raise LookupError
+
+    def blocking(producer):
+        producer.send(topic, b"refused")
+        with contextlib.closing(producer) if in_finally else producer:
+            raise LookupError
+
+    class Closer:
+        def __init__(self, producer):
+            self.aclose = producer.close
+
+    kept = []
+    gc.collect()
+    caplog.clear()
+    with pytest.raises(LookupError):
+        await with_asyncio(await minikafka.Producer(**options).start())
+    with pytest.raises(LookupError):
+        blocking(sync.Producer(**options).start())
+    assert sum("were not delivered" in each for each in caplog.messages) == 2
+
+
+def test_an_aborted_transaction_does_not_count(options, topic):
+    with sync.Producer(**options, transactional_id=topic) as producer:
+        with pytest.raises(InvalidRecord), producer.transaction():
+            producer.send(topic, b"refused")
+        producer.begin_transaction()
+        producer.send(topic, b"dropped", b"key")
+        producer.abort_transaction()
+
+
+BLOCKING = "producer = sync.Producer().start(); producer.send(topic, b'refused')\n"
+ASYNCIO = """
+async def main():
+    global kept
+    kept = await (await Producer().start()).send(topic, b'refused')
+    {}
+asyncio.run(main())
+"""
+TERMINATE = "signal.raise_signal(signal.SIGTERM)"
+
+
+@pytest.mark.parametrize(
+    ("program", "status"),
+    [
+        (BLOCKING, 0),
+        (BLOCKING + "atexit.register(producer.close)", 0),
+        (BLOCKING + TERMINATE, -signal.SIGTERM),
+        (ASYNCIO.format("pass"), 0),
+        (ASYNCIO.format(f"{TERMINATE}; await asyncio.Event().wait()"), -signal.SIGTERM),
+    ],
+    ids=["exit", "atexit", "sigterm", "end of the loop", "sigterm in the loop"],
+)
+def test_the_end_of_the_process_only_logs(options, topic, program, status, monkeypatch):
+    monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", options["bootstrap_servers"])
+    start = f"import asyncio, atexit, signal; from minikafka import Producer, sync; {topic = }\n"
+    command = [sys.executable, "-c", start + program]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
+    (line,) = ended.stderr.splitlines()
+    assert (ended.returncode, "were not delivered" in line) == (status, True)
