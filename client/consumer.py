@@ -14,7 +14,9 @@ Reading starts at the group's committed offset, or where `auto_offset_reset` say
     getone(timeout_ms)               returns a record, or raises KafkaTimeout
 
 A program that asks for records is done with the previous ones. Only then does the consumer give up
-partitions, call rebalance listeners and commit positions (see consume/session).
+partitions, call rebalance listeners and commit positions (see consume/session). The last records
+are unconfirmed until then, or until `commit`. Python does not tell a loop that is finished from one
+that a caught exception has ended, so `close`, `unsubscribe` and `assign` never commit them.
 
 Invariants: records of a partition come in ascending order of offset. `position` is the offset after
 the last returned record. Every wait has a time limit, except that of `async for`.
@@ -24,7 +26,8 @@ import logging
 import sys
 import time
 from asyncio.tasks import sleep
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Generator, Iterable, Mapping, Sequence
+from contextlib import contextmanager
 from random import Random, SystemRandom
 from types import TracebackType
 from typing import Final, Literal, Self, Unpack
@@ -45,7 +48,7 @@ from .consume.session import (
     RebalanceListener,
     SessionSettings,
 )
-from .consume.subscription import Deserializer, PartitionState, Subscription, TopicSelection
+from .consume.subscription import Deserializer, Loan, PartitionState, Subscription, TopicSelection
 from .errors import ClientNotRunning, KafkaError, KafkaTimeout, last_error
 from .group.coordinator import Coordinator
 from .group.member import MemberSettings
@@ -88,10 +91,12 @@ class Consumer(Client[ConsumerSession]):
     until `seek(*error.seek_to)` continues after it. Other partitions can still be read.
     """
 
-    _is_polling = False
-    """Whether the program waits for records or got an error: it has processed the previous ones."""
     _is_unfinished = False
-    """Whether the consumer closes although the program may not have processed its last records."""
+    """Whether the consumer closes after an exception, which may have undone earlier work too."""
+    _is_in_transactions = False
+    """Whether transactions commit its offsets; this consumer does not learn how they end."""
+    _owes_warning = False
+    """Whether partitions with unconfirmed records are being given up, so far without a warning."""
     _timeout: KafkaTimeout | None = None
     """The last error of this kind that `getone` raised; the program may have caught it."""
 
@@ -111,8 +116,8 @@ class Consumer(Client[ConsumerSession]):
         max_poll_interval_ms: int = 300_000,
         enable_auto_commit: bool = True,
         auto_commit_interval_ms: int = 5000,
-        isolation_level: IsolationLevel = "read_uncommitted",
-        auto_offset_reset: OffsetReset = "latest",
+        isolation_level: IsolationLevel = "read_committed",
+        auto_offset_reset: OffsetReset = "earliest",
         fetch_min_bytes: int = 1,
         fetch_max_bytes: int = FETCH_MAX_BYTES,
         fetch_max_wait_ms: int = 500,
@@ -150,10 +155,10 @@ class Consumer(Client[ConsumerSession]):
                 background.
             max_poll_interval_ms: The longest time between two calls for records. After it, a member
                 loses its partitions in spite of its heartbeats.
-            enable_auto_commit: Commit a record after the program has asked for the next one, and at
-                `close`.
+            enable_auto_commit: Commit a record after the program has asked for more.
             auto_commit_interval_ms: The interval between automatic commits.
             isolation_level: "read_committed" skips aborted transactions, and waits for open ones.
+                "read_uncommitted" returns the records of both.
             auto_offset_reset: Where to start without a committed offset, or if the record there was
                 deleted; see docs/consumer-reference.md#start-position.
             fetch_min_bytes: The size of a response for which the broker waits.
@@ -234,6 +239,8 @@ class Consumer(Client[ConsumerSession]):
             self, self._subscription, lambda: self._running, self._require_running
         )
         self._since_yield = 0
+        self._returned: ConsumerRecord | Loan | dict[TopicPartition, int] | None = {}
+        """What the program got last; see `_unconfirmed`. None while it waits, or after an error."""
         self._earlier_error = sys.exception()
         """An exception that the program handled before it had records; it shows no failure."""
 
@@ -285,15 +292,16 @@ class Consumer(Client[ConsumerSession]):
         try:
             await self._running.start(self._selection, self._listeners())
         except BaseException:
-            await self._stop(commits=False)
+            self._returned = {}
+            await self._stop(has_failed=True)
             raise
 
     async def close(self) -> None:
-        """Commit the returned records (with auto-commit), leave the group and disconnect.
+        """Commit the processed records (with auto-commit), leave the group and disconnect.
 
-        During an exception, as in `finally` or at the end of a failed `async with` block, records
-        that may be unfinished are not committed, unless the exception is that of `sys.exit(0)`. If
-        they are processed nevertheless, call `commit` first.
+        A record counts as processed when the program has asked for more, or has called `commit`.
+        The group gets the others again, and the consumer warns of them. During an exception, as in
+        `finally`, this commits nothing, unless the exception came from a call for records.
         """
         await self._close(sys.exception())
 
@@ -303,12 +311,8 @@ class Consumer(Client[ConsumerSession]):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        """Close; after an error, do not commit records that the program may not have finished.
-
-        If the consumer raised the error instead of returning a record, such as KafkaTimeout, the
-        program had finished the previous ones.
-        """
-        await self._stop(commits=error in (None, self._timeout) or self._is_polling)
+        """Close; after an error, commit only if it came from a call for records."""
+        await self._stop(has_failed=error not in (None, self._timeout))
 
     def assign(self, partitions: Sequence[Partition]) -> None:
         """Read exactly these partitions; those that were already read keep their position."""
@@ -316,7 +320,8 @@ class Consumer(Client[ConsumerSession]):
             raise ValueError("this consumer has subscribed to topics: unsubscribe, then assign")
         names = [TopicPartition(*each) for each in partitions]
         if self._running is not None:
-            self._running.assign(names)
+            with self._giving_up(self.assignment().difference(names)):
+                self._running.assign(names, busy=self._unconfirmed())
         else:
             self._subscription.assign(names)
 
@@ -349,10 +354,11 @@ class Consumer(Client[ConsumerSession]):
             self._running.select(selection, self._listeners())
 
     async def unsubscribe(self) -> None:
-        """Commit the returned records, leave the group and read no more partitions."""
+        """Commit the processed records as `close` does, leave the group and read no partitions."""
         self._selection = self._listener = None
         if self._running is not None:
-            await self._running.leave_group()
+            with self._giving_up(self.assignment()):
+                await self._running.leave_group()
 
     def subscription(self) -> set[str]:
         """Return the subscribed topics; for a pattern, the known topics that match."""
@@ -372,11 +378,11 @@ class Consumer(Client[ConsumerSession]):
         while True:
             state = await self._wait_for_records(deadline_ms)
             if state is None:
-                self._is_polling = False
+                self._returned = {}
                 self._timeout = KafkaTimeout(self._timeout_message(timeout_ms))
                 raise self._timeout
             for record in state.decoding or ():
-                self._is_polling = False
+                self._returned = record
                 return record
 
     async def getmany(
@@ -412,7 +418,7 @@ class Consumer(Client[ConsumerSession]):
             self._put_back(records[0] for records in batches.values() if records)
             raise
         batches = {name: records for name, records in batches.items() if records}
-        self._is_polling = False
+        self._returned = {name: records[0].offset for name, records in batches.items()}
         return batches
 
     async def __aiter__(self) -> AsyncIterator[ConsumerRecord]:
@@ -422,9 +428,9 @@ class Consumer(Client[ConsumerSession]):
             state = await self._wait_for_records(None)
             epoch = subscription.epoch
             for record in (state and state.decoding) or ():
-                self._is_polling = False
+                self._returned = record
                 yield record
-                self._is_polling = True
+                self._returned = None
                 self._since_yield += 1
                 if subscription.epoch != epoch or self._since_yield >= RECORDS_BETWEEN_YIELDS:
                     break
@@ -458,14 +464,21 @@ class Consumer(Client[ConsumerSession]):
         consumer is no longer a member. Offsets of a topic that was deleted and created again since
         they were read are left out, with a warning.
 
+        Call this after processing, and never in `finally`, where it would commit a failed record.
+
         If a rebalance has only moved a partition to another member, a late commit succeeds, and can
         set the offset back. So commit records before asking for more, or in
         `on_partitions_revoked`.
         """
         group, _ = self._require_group()
-        if offsets is None and self._is_unfinished:
-            return  # The caller is a rebalance listener, which does not know about the failure.
+        if offsets is None:  # The caller may be a listener, which does not know why it is called.
+            self._warn_of_unconfirmed()
+            if self._is_unfinished:
+                return
+        unconfirmed = self._unconfirmed()
         wanted = group.commits.positions() if offsets is None else committable(offsets)
+        for name in unconfirmed.keys() & wanted.keys():
+            unconfirmed[name] = max(unconfirmed[name], wanted[name].offset)
         await group.commits.commit(wanted, self._settings.timeout_ms)
 
     async def committed(self, partition: Partition) -> int | None:
@@ -488,7 +501,9 @@ class Consumer(Client[ConsumerSession]):
         Raises IllegalGeneration if the consumer is not a member at present.
         """
         group, _ = self._require_group()
-        return group.identity()
+        identity = group.identity()
+        identity.topic_id_of = self._note_transactional_offset
+        return identity
 
     def seek(self, partition: Partition, offset: int) -> None:
         """Continue at `offset`; the next fetch checks whether it exists.
@@ -621,7 +636,7 @@ class Consumer(Client[ConsumerSession]):
 
     async def _wait_for_records(self, deadline_ms: int | None) -> PartitionState | None:
         """Return a partition with records that are ready, or None after the deadline."""
-        self._is_polling = True
+        self._returned = None
         self._feed.is_interrupted = False
         if self._since_yield >= RECORDS_BETWEEN_YIELDS:
             self._since_yield = 0
@@ -668,7 +683,7 @@ class Consumer(Client[ConsumerSession]):
             )
             if state is not None and state.position is not None and state.position > record.offset:
                 self.seek(state.name, record.offset)
-        self._is_polling = True
+        self._returned = None
 
     def _timeout_message(self, timeout_ms: int) -> str:
         """Return the message for a timeout: which topics had no records, or why there are none."""
@@ -700,6 +715,11 @@ class Consumer(Client[ConsumerSession]):
         for name, offset in offsets.items():
             self.seek(name, offset)
 
+    def _note_transactional_offset(self, name: TopicPartition, offset: int) -> bytes:
+        """Return the topic id of an offset that a producer sends to a transaction."""
+        self._is_in_transactions = True
+        return self._subscription.topic_id_of(name, offset)
+
     def _listeners(self) -> RebalanceListener | None:
         both = [each for each in (self._feed.committer, self._listener) if each is not None]
         return Listeners(*both) if both else None
@@ -710,46 +730,68 @@ class Consumer(Client[ConsumerSession]):
 
     async def _close(self, error: BaseException | None) -> None:
         """Close for a caller that handles this exception, or passes it on."""
-        is_success = isinstance(error, SystemExit) and not error.code
-        if is_success or error in (None, self._timeout, self._earlier_error):
-            await self._stop(commits=True)
-        else:
-            await self._close_unfinished()
+        await self._stop(has_failed=error not in (None, self._timeout, self._earlier_error))
 
     async def _end(self) -> None:
-        """Close for a program that has not."""
-        await self._close_unfinished()
+        """Close for a program that has not; it is unknown how the program has ended."""
+        await self._stop(has_failed=True)
 
-    async def _close_unfinished(self) -> None:
-        """Close for a program that may have failed in the middle of its records."""
-        states = self._subscription.partitions.values()
-        is_ahead = any(each.position not in (None, each.committed) for each in states)
-        commits = (
-            self.group_id
-            and self._feed.adapt(self._settings).group.auto_commit_interval_ms is not None
-        )
-        if commits and is_ahead and not self._is_polling:
-            log.warning(
-                "group %r will get the last records again, because the program may not have "
-                "processed them: if it has, call commit() or close() before it ends or raises",
-                self.group_id,
-            )
-        await self._stop(commits=self._is_polling)
-
-    async def _stop(self, *, commits: bool) -> None:
+    async def _stop(self, *, has_failed: bool) -> None:
         running = self._running
         if running is None or running.is_ending:
             return
         self._lifetime.check_loop()
         running.is_ending = True
-        self._is_unfinished = not commits
+        self._is_unfinished = has_failed and self._returned is not None
         try:
             # This consumer must still run, because the rebalance listener may commit offsets.
-            await running.leave(commits=commits)
+            with self._giving_up(self.assignment()):
+                await running.leave(commits=not self._is_unfinished)
         finally:
             self._running, self._is_unfinished, self._earlier_error = None, False, None
             self._lifetime.closed()
             await running.close()
+
+    def _unconfirmed(self) -> dict[TopicPartition, int]:
+        """Return the offsets from which on the program may still be processing its records."""
+        self._subscription.withdraw_offer()
+        last = self._returned.last_taken if isinstance(self._returned, Loan) else self._returned
+        if isinstance(last, ConsumerRecord):
+            self._returned = last = {TopicPartition(last.topic, last.partition): last.offset}
+        return {} if last is None else last
+
+    @contextmanager
+    def _giving_up(self, names: Iterable[TopicPartition]) -> Generator[None]:
+        """Move the positions back to the unconfirmed records, so that no commit covers these."""
+        if self.group_id is not None and not self._feed.is_handed_over:
+            self._subscription.interrupt()  # Another task may be in the middle of `async for`.
+            unconfirmed = self._unconfirmed()
+            for state in map(self._subscription.state, names):
+                first = unconfirmed.pop(state.name, None)
+                if self._is_unfinished and state.was_read and state.position != state.committed:
+                    self._owes_warning = True
+                if first is not None and first < (state.position or 0):
+                    state.set_position(first, state.position_epoch, state.checked_epoch)
+                    state.last_commit = None  # Repeating it could undo a transaction's commit.
+                    if self._is_in_transactions:
+                        state.committed = first  # So could an automatic commit.
+                    else:
+                        self._owes_warning = True
+            if self._settings.group.auto_commit_interval_ms is not None:
+                self._warn_of_unconfirmed()
+        try:
+            yield
+        finally:
+            self._owes_warning = False
+
+    def _warn_of_unconfirmed(self) -> None:
+        if self._owes_warning:
+            self._owes_warning = False
+            log.warning(
+                "group %r will get the last records again, because the program has not confirmed "
+                "them: call commit() after processing, and never in `finally`",
+                self.group_id,
+            )
 
     def _require_group(self) -> tuple[GroupSession, Coordinator]:
         running = self._require_running()

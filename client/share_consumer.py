@@ -19,7 +19,6 @@ not handed out after its lock has ended. Every wait has a time limit, except tha
 
 import asyncio
 import logging
-import sys
 import threading
 from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
@@ -27,7 +26,6 @@ from functools import partial
 from itertools import groupby
 from operator import itemgetter
 from random import Random, SystemRandom
-from types import TracebackType
 from typing import Any, Final, Literal, Self, Unpack
 
 from ..protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE, RENEW
@@ -81,6 +79,7 @@ class ShareConsumer(Client[ShareParts]):
     """
 
     _yield_at_ms = 0
+    _has_warned = False
 
     @suggest_keywords
     def __init__(
@@ -205,27 +204,28 @@ class ShareConsumer(Client[ShareParts]):
 
         coordinator = Coordinator(network, self._group_id)
         driver = MembershipDriver(network, coordinator, member, follow_assignment, lambda: None)
-        self._running = ShareParts(network, driver, fetcher, Takers(self._has_succeeded))
+        self._running = ShareParts(network, driver, fetcher, Takers(self._has_ended))
         driver.start()
         self._subscribe()
 
     async def close(self) -> None:
         """Send the acknowledgements, release all other records, leave the group and disconnect.
 
-        In implicit mode, this accepts the records from the caller's last `getone` or `getmany`,
-        but not during an exception, as in `finally`. It first waits for a fetch in progress, for up
-        to `fetch_max_wait_ms`.
+        In implicit mode, a record is accepted when the program asks for more, or calls `commit`.
+        So this releases the last ones, and warns of them. It first waits for a fetch in progress,
+        for up to `fetch_max_wait_ms`.
         """
-        await self._close(None if sys.exception() else asyncio.current_task())
-
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
-        """Close; after an error, do not accept records that the program may not have finished."""
-        await self._close(None if error else asyncio.current_task())
+        if self._running is None:
+            return
+        self._lifetime.check_loop()
+        (network, driver, fetcher, takers), self._running = self._running, None
+        self._lifetime.closed()
+        try:
+            self._settle(fetcher, takers.close())
+            await fetcher.close()
+            await driver.close()
+        finally:
+            await network.close()
 
     def subscribe(self, topics: Iterable[str]) -> None:
         """Read these topics instead of the previous ones; they can be created later."""
@@ -348,7 +348,7 @@ class ShareConsumer(Client[ShareParts]):
         network, driver, fetcher, takers = running = self._require_running()
         self._lifetime.check_loop()
         self._feed.is_interrupted = False
-        _settle(fetcher, takers.finish(taker, loop))
+        self._settle(fetcher, takers.finish(taker, loop))
         deadline_ms = network.now_ms() + timeout_ms
         # The calls of one `gather` must all get here before the first one takes its records.
         if _is_other_task(taker) or network.now_ms() >= self._yield_at_ms:
@@ -405,39 +405,27 @@ class ShareConsumer(Client[ShareParts]):
     async def _commit(self, taker: object) -> dict[TopicPartition, KafkaError]:
         _, _, fetcher, takers = self._require_running()
         self._lifetime.check_loop()
-        _settle(fetcher, takers.commit(taker))
+        self._settle(fetcher, takers.commit(taker))
         await fetcher.flush()
         failed, fetcher.failed = fetcher.failed, {}
         return failed
 
-    def _has_succeeded(self, taker: Any) -> bool | None:
-        """Return whether a task that has taken records has returned; None while it runs."""
-        if isinstance(taker, threading.Thread):
-            return None if taker.is_alive() else False
-        if not taker.done():
-            return None
-        if not taker.cancelled() and (error := taker.exception()) is not None:
-            # asyncio no longer logs an exception that has been asked for.
-            log.warning("releasing the records of a task that has raised %r", error)
-        return not taker.cancelled() and taker.exception() is None
+    def _has_ended(self, taker: Any) -> bool:
+        """Return whether a task or thread that has taken records has ended."""
+        return not taker.is_alive() if isinstance(taker, threading.Thread) else taker.done()
 
-    async def _end(self) -> None:
-        """Close for a program that has not."""
-        await self._close(None)
-
-    async def _close(self, taker: object) -> None:
-        """Close; `taker` has processed its records, if there is one."""
-        if self._running is None:
-            return
-        self._lifetime.check_loop()
-        (network, driver, fetcher, takers), self._running = self._running, None
-        self._lifetime.closed()
-        try:
-            _settle(fetcher, takers.finish(taker))
-            await fetcher.close()
-            await driver.close()
-        finally:
-            await network.close()
+    def _settle(self, fetcher: ShareFetcher, records: Iterable[tuple[ShareRecord, int]]) -> None:
+        """Send implicit acknowledgements."""
+        for record, kind in records:
+            if kind == ACCEPT or fetcher.holds(record):
+                fetcher.acknowledge(record, kind, None)
+            if kind == RELEASE and not self._has_warned:
+                self._has_warned = True
+                log.warning(
+                    "share group %r will get records again, because the program has not confirmed "
+                    "them: call commit() after processing, and never in `finally`",
+                    self._group_id,
+                )
 
 
 def _caller() -> object:
@@ -453,13 +441,6 @@ def _caller() -> object:
 
 def _is_other_task(taker: object) -> bool:
     return isinstance(taker, asyncio.Task) and taker is not asyncio.current_task()
-
-
-def _settle(fetcher: ShareFetcher, records: Iterable[tuple[ShareRecord, int]]) -> None:
-    """Send implicit acknowledgements."""
-    for record, kind in records:
-        if kind == ACCEPT or fetcher.holds(record):
-            fetcher.acknowledge(record, kind, None)
 
 
 def _resolve(result: "asyncio.Future[None]", error: KafkaError | None) -> None:

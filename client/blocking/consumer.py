@@ -12,7 +12,6 @@ from ...protocol.topic_partition import TopicPartition
 from .. import consumer
 from ..consume.session import RebalanceListener, threaded_change
 from ..errors import ClientNotRunning
-from ..lifecycle.process_end import MainProgram
 from ..lifecycle.threads import in_thread
 from ..options.config import options_of
 from ..record import ConsumerRecord
@@ -53,8 +52,6 @@ class _ThreadedListener(RebalanceListener):
 class _AsyncioConsumer(LendingConsumer):
     """The consumer behind a blocking one."""
 
-    program: MainProgram
-
     def put_back_one(self, result: tuple[ConsumerRecord, Offer]) -> None:
         """Undo `getone_and_lend`."""
         record, _ = result
@@ -68,10 +65,6 @@ class _AsyncioConsumer(LendingConsumer):
         """Close; `error` is the exception that the calling thread handles."""
         await self._close(error)
 
-    async def _end(self) -> None:
-        """Close as at the end of a `with` block around the whole program."""
-        await (self._close(None) if self.program.is_finished else super()._end())
-
 
 _subscribe = in_loop(consumer.Consumer.subscribe)
 _close_after = finishing(_AsyncioConsumer.close_after)
@@ -83,7 +76,6 @@ class Consumer:
     @same_options(consumer.Consumer)
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         self.asyncio_client = _AsyncioConsumer(*args, **kwargs)
-        self.asyncio_client.program = MainProgram()
         self.background = background_loop()
         self._offer = NO_OFFER
 
@@ -100,9 +92,9 @@ class Consumer:
     __exit__ = finishing(consumer.Consumer.__aexit__)
 
     def close(self) -> None:
-        """Commit the returned records (with auto-commit), leave the group and disconnect.
+        """Commit the processed records (with auto-commit), leave the group and disconnect.
 
-        During an exception, as in `finally`, records that may be unfinished are not committed.
+        A record counts as processed when the program has asked for more, or has called `commit`.
         """
         _close_after(self, sys.exception())
 
@@ -115,7 +107,6 @@ class Consumer:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
         wrapped = self.asyncio_client
         try:
-            wrapped.program.note_caller()
             self.background.check_caller()
             offer = self._offer
             is_offered = monotonic_s() < offer.until_s
@@ -142,7 +133,6 @@ class Consumer:
         arrive.
         """
         wrapped = self.asyncio_client
-        wrapped.program.note_caller()
         return self.background.run(wrapped.getmany(timeout_ms, max_records), wrapped.put_back_many)
 
     def subscribe(

@@ -63,7 +63,7 @@ class LendingConsumer(Consumer):
     async def note_interrupted_read(self) -> None:
         """Note that the program has asked for a record, so it has processed the previous ones."""
         self._subscription.withdraw_offer()
-        self._is_polling = True
+        self._returned = None
 
     @cached_property
     def _can_lend(self) -> bool:
@@ -84,6 +84,7 @@ class LendingConsumer(Consumer):
         if not isinstance(state.decoding, Loan):
             state.decoding = self._last_loan = self._decode_after(record, state)
             self._lent_at_s = monotonic_s()
+        self._returned = state.decoding
         return Offer(self._subscription.offer(state.decoding), monotonic_s() + OFFER_S)
 
     def _decode_after(self, first: ConsumerRecord, state: PartitionState) -> Loan:

@@ -1,7 +1,6 @@
 """The blocking share consumer; see `sync.py`."""
 
 import functools
-import sys
 import threading
 import weakref
 from collections.abc import Iterable, Iterator, Mapping
@@ -11,7 +10,6 @@ from typing import Any, Self
 from ...protocol.topic_partition import TopicPartition
 from .. import share_consumer
 from ..errors import KafkaError
-from ..lifecycle.process_end import MainProgram
 from ..options.config import options_of
 from ..record import ShareRecord
 from .background_loop import background_loop
@@ -24,13 +22,10 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        self._program = MainProgram()
         self._thread = threading.local()
-        self._creator = self.taker()
 
     def taker(self) -> object:
         """Return a weak reference that stands for the calling thread, and ends with it."""
-        self._program.note_caller()
         return weakref.ref(vars(self._thread).setdefault("token", lambda: None))
 
     async def getone_for(self, taker: object, timeout_ms: int | None, loop: object) -> ShareRecord:
@@ -47,26 +42,16 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
         """`commit` for a thread."""
         return await self._commit(taker)
 
-    async def close_for(self, taker: object) -> None:
-        """Close; `taker` has processed its records, if there is one."""
-        await self._close(taker)
-
     def release(self, records: Iterable[ShareRecord]) -> None:
         """Undo a call whose records the program never got."""
         for record in filter(self.holds, records):
             self.acknowledge(record, "release")
 
-    def _has_succeeded(self, taker: Any) -> bool | None:
-        """It is unknown how a thread has ended."""
-        return None if taker() is not None else False
-
-    async def _end(self) -> None:
-        """Close as at the end of a `with` block around the whole program."""
-        await self.close_for(self._creator if self._program.is_finished else None)
+    def _has_ended(self, taker: Any) -> bool:
+        return taker() is None
 
 
 _acknowledge = in_loop(share_consumer.ShareConsumer.acknowledge)
-_close_for = finishing(_AsyncioShareConsumer.close_for)
 
 
 class ShareConsumer:
@@ -87,18 +72,8 @@ class ShareConsumer:
 
     start = starting(share_consumer.ShareConsumer.start)
     __enter__ = starting(share_consumer.ShareConsumer.__aenter__)
-
-    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        """Close; after an error, do not accept records that the program may not have finished."""
-        _close_for(self, None if error else self.asyncio_client.taker())
-
-    def close(self) -> None:
-        """Send the acknowledgements, release all other records, leave the group and disconnect.
-
-        In implicit mode, this accepts the records from this thread's last `getone` or `getmany`,
-        but not during an exception, as in `finally`.
-        """
-        self.__exit__(*sys.exc_info())
+    __exit__ = finishing(share_consumer.ShareConsumer.__aexit__)
+    close = finishing(share_consumer.ShareConsumer.close)
 
     def __iter__(self) -> Iterator[ShareRecord]:
         """Yield records without end; the one at which a loop is left is not accepted implicitly."""

@@ -19,7 +19,7 @@ they had been committed just before the deletion, which removes the offsets of a
 
 import asyncio
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -104,11 +104,11 @@ class Commits:
         await self._wait_for_background(timeout_ms)
         await self._commit(commit, deadline_ms)
 
-    def begin_auto_commit(self, timeout_ms: int) -> None:
-        """Commit the positions in the background, unless such a commit is running."""
+    def begin_auto_commit(self, timeout_ms: int, busy: Container[TopicPartition] = ()) -> None:
+        """Commit the positions except those of `busy`, unless such a commit is running."""
         if self._background is not None and not self._background.done():
             return
-        if offsets := self._due():
+        if offsets := {name: each for name, each in self._due().items() if name not in busy}:
             commit = Commit(offsets, self._subscription.topic_id_of)
             deadline_ms = self._network.now_ms() + timeout_ms
             work = self._commit_quietly(commit, deadline_ms, is_repeated=True)

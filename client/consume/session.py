@@ -22,7 +22,7 @@ import contextlib
 import inspect
 import logging
 import math
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Container, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from random import Random
@@ -228,11 +228,11 @@ class ConsumerSession:
             return str(error)
         return "" if self.group is None else self.group.why_unassigned()
 
-    def assign(self, names: Iterable[TopicPartition]) -> None:
-        """Read exactly these partitions; with auto-commit, commit the previous ones first."""
+    def assign(self, names: Iterable[TopicPartition], busy: Container[TopicPartition]) -> None:
+        """Read exactly these partitions; first auto-commit the previous ones, except `busy`."""
         self._subscription.withdraw_offer()
         if self.group is not None:
-            self.group.begin_auto_commit()
+            self.group.begin_auto_commit(busy)
         self._read(names)
 
     def _read(self, names: Iterable[TopicPartition]) -> None:
@@ -488,10 +488,10 @@ class GroupSession:
         self._driver.perform(self._driver.member.retire(busy, self._network.now_ms()))
         return True
 
-    def begin_auto_commit(self) -> None:
-        """Commit the positions in the background, if auto-commit is on."""
+    def begin_auto_commit(self, busy: Container[TopicPartition] = ()) -> None:
+        """Commit the positions in the background, except those of `busy`, if auto-commit is on."""
         if self._settings.auto_commit_interval_ms is not None:
-            self.commits.begin_auto_commit(self._timeout_ms)
+            self.commits.begin_auto_commit(self._timeout_ms, busy)
 
     def why_unassigned(self) -> str:
         """Return the reason why no partitions are assigned."""

@@ -490,9 +490,14 @@ class Loan:
         return len(self._records) - length_hint(self.rest)
 
     @property
+    def last_taken(self) -> ConsumerRecord:
+        """Return the last record that was taken."""
+        return self._records[self.taken_count - 1]
+
+    @property
     def position(self) -> int:
         """Return the offset after the last record that was taken."""
-        return self._records[self.taken_count - 1].offset + 1
+        return self.last_taken.offset + 1
 
     def __iter__(self) -> Iterator[ConsumerRecord]:
         """Yield the remaining records; then end the loan, and raise its error."""

@@ -1,4 +1,4 @@
-"""The ways in which a process ends without `atexit`, and whether its program was finished.
+"""The ways in which a process ends without `atexit`.
 
     a forked child of multiprocessing   calls os._exit after its function and its threads
     SIGTERM without a handler           ends the process at once; this is how a Pool ends its
@@ -9,8 +9,6 @@ Nothing can run after SIGKILL or the program's own os._exit.
 
 import asyncio
 import contextlib
-import dis
-import inspect
 import logging
 import signal
 import sys
@@ -165,31 +163,3 @@ def _set_handler(handler: OwnHandler | signal.Handlers) -> None:
 
 
 sigterm: Final = SigtermHandler()
-
-
-class MainProgram:
-    """Tells at exit whether the main thread has run to the last line of the program.
-
-    Python gives `atexit` no exit status, and `sys.exit` leaves no trace. But the outermost frame of
-    the thread shows the instruction at which it has ended.
-    """
-
-    def __init__(self) -> None:
-        """Create this in the main thread; otherwise the program never counts as finished."""
-        self._frame = inspect.currentframe()
-        while self._frame is not None and self._frame.f_back is not None:
-            self._frame = self._frame.f_back
-        self.note_caller()
-
-    def note_caller(self) -> None:
-        """Note that the calling thread has work; the failure of another thread is invisible."""
-        if threading.current_thread() is not threading.main_thread():
-            self._frame = None
-
-    @property
-    def is_finished(self) -> bool:
-        """Whether it has returned. In a notebook or a prompt, also that no input has failed."""
-        frame = self._frame
-        if frame is None or hasattr(sys, "last_value"):
-            return False
-        return dis.opname[frame.f_code.co_code[frame.f_lasti]].startswith("RETURN_")

@@ -2,11 +2,12 @@
 
 A taker is the task or thread that asked for the records. Its records are
 
-    accepted   when it asks for more, commits, closes without an exception, or returns
-    released   when it raises or is cancelled, or when the consumer closes in any other way
+    accepted   when it asks for more, or commits
+    released   when it ends, or when the consumer closes
 
-Python does not tell an iterator whether `break` or an exception has ended a loop. So a record from
-a loop is accepted only when the same loop asks for the next one, or by a commit.
+A taker that ends normally may have caught an exception in the middle of a record. Nor does Python
+tell an iterator whether `break` or an exception has ended a loop. So a record from a loop is
+accepted only when the same loop asks for the next one, or by a commit.
 """
 
 from collections.abc import Callable, Iterator
@@ -19,9 +20,9 @@ from ..record import ShareRecord
 class Takers:
     """The records that tasks or threads are processing."""
 
-    def __init__(self, has_succeeded: Callable[[Any], bool | None]) -> None:
-        """`has_succeeded` tells whether a taker has returned normally; None while it runs."""
-        self._has_succeeded = has_succeeded
+    def __init__(self, has_ended: Callable[[Any], bool]) -> None:
+        """`has_ended` tells whether the task or thread of a taker has ended."""
+        self._has_ended = has_ended
         self._taken: dict[object, tuple[dict[int, ShareRecord], object]] = {}
         """The records by `id`, and the loop, of each taker."""
 
@@ -43,8 +44,13 @@ class Takers:
     def finish(self, taker: object, loop: object = None) -> Iterator[tuple[ShareRecord, int]]:
         """Yield the records of this taker and of those that have ended, with ACCEPT or RELEASE."""
         for each in list(self._taken):
-            has_succeeded = each is taker or self._has_succeeded(each)
-            if has_succeeded is not None:
+            if each is taker or self._has_ended(each):
                 records, their_loop = self._taken.pop(each)
-                kind = ACCEPT if has_succeeded and their_loop in (None, loop) else RELEASE
+                kind = ACCEPT if each is taker and their_loop in (None, loop) else RELEASE
                 yield from ((record, kind) for record in records.values())
+
+    def close(self) -> Iterator[tuple[ShareRecord, int]]:
+        """Yield the records of all takers, with RELEASE."""
+        while self._taken:
+            _, (records, _) = self._taken.popitem()
+            yield from ((record, RELEASE) for record in records.values())

@@ -62,6 +62,12 @@ def process(event: Callable[[], object] = lambda: None, consumer: Any = None) ->
             event()
 
 
+def process_and_commit(consumer: Any = None) -> None:
+    consumer = consumer or sync.Consumer(**CONSUMER).start()
+    process(consumer=consumer)
+    consumer.commit()
+
+
 @functools.cache
 def shared_producer() -> sync.Producer:
     return sync.Producer(**PRODUCER).start()
@@ -172,7 +178,7 @@ def thread_outlives_main() -> None:
     def work() -> None:
         threading.main_thread().join()
         with consumer:
-            process(consumer=consumer)
+            process_and_commit(consumer)
 
     consumer = sync.Consumer(**CONSUMER)
     threading.Thread(target=work).start()

@@ -269,7 +269,8 @@ async def start_consumer(cut: Interruption, call: Any) -> None:
 @scenes(Consumer, ENDS | {"unsubscribe": lambda consumer: consumer.unsubscribe()})
 async def leave(cut: Interruption, call: Any) -> None:
     consumer = await member(cut).start()
-    await consumer.getone(DEADLINE_MS)
+    for _ in range(2):  # The second call confirms the first record.
+        await consumer.getone(DEADLINE_MS)
     await cut.run(call(consumer))
     async with consumer:
         consumer.subscribe([TOPIC])

@@ -302,6 +302,7 @@ async def test_a_listener_can_commit_while_its_consumer_closes(shared_broker, to
         listener.consumer = consumer
         consumer.subscribe([topic], listener=listener)
         await consumer.getmany(timeout_ms=30_000, max_records=7)
+        await consumer.getone()
     async with consumer_of(shared_broker, topic, **options) as consumer:
         assert await consumer.committed((topic, 0)) == 7
 

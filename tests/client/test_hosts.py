@@ -43,7 +43,8 @@ class Row(NamedTuple):
 
 
 TABLE = [
-    Row("script", "last line", "process", committed=COUNT),
+    Row("script", "last line", "process"),
+    Row("script", "last line, after a commit", "process_and_commit", committed=COUNT),
     Row("script", "exception", "script_fails", status=1, delivered=SOME),
     Row("script", "exception, close in finally", "script_fails_and_closes", None, 1, SOME),
     Row("script", "sys.exit", "script_exits", status=3, delivered=SOME),
@@ -72,7 +73,7 @@ TABLE = [
     Row("asyncio", "second loop", "asyncio_runs_twice"),
     Row("asyncio", "all tasks cancelled", "asyncio_cancels_all_tasks", SIGTERM),
     Row("asyncio", "Ctrl-C", "asyncio_waits", SIGINT, -SIGINT, SOME),
-    Row("gevent", "last line", "process", committed=COUNT),
+    Row("gevent", "last line", "process_and_commit", committed=COUNT),
     Row("gevent", "asyncio.run", "greenlets_run_asyncio"),
     Row("gevent", "SIGTERM", "script_waits", SIGTERM, -SIGTERM, SOME),
     Row("gevent", "fork", "fork_with_buffered_records"),
@@ -139,7 +140,7 @@ class Host:
             "first = next(records); consumer.pause((INPUT, 0))",
             "print('ready', flush=True); next(records)",
             "consumer.resume((INPUT, 0)); rest = [next(records).offset for _ in range(1, COUNT)]",
-            "if rest == list(range(1, COUNT)): consumer.close()\n",
+            "if rest == list(range(1, COUNT)): consumer.commit(); consumer.close()\n",
             "os._exit(0)",  # After Ctrl-C, the prompt of Python 3.14 would end with SIGINT.
         ]
         process = self._python("-i", "-q", stdin=subprocess.PIPE)

@@ -174,7 +174,7 @@ async def test_a_missing_permission_raises_an_error_with_the_name(
 @pytest.mark.parametrize("subscription", [{"topics": ["orders"]}, {"pattern": "ord.*"}])
 async def test_a_topic_that_an_acl_reveals_is_not_replayed(node, caplog, group_id, subscription):
     await grant(node, CONSUMER | {"topic": ("other",)})
-    async with Consumer(**node.alice, group_id=group_id) as consumer:
+    async with Consumer(**node.alice, group_id=group_id, auto_offset_reset="latest") as consumer:
         consumer.subscribe(**subscription)
         for _ in range(2):
             await consumer._running.network.refresh(DEADLINE_MS)

@@ -42,6 +42,7 @@ async def test_members_share_a_partition_and_get_only_what_they_ask_for(queue):
         assert summary(await take(second, 2)) == [(2, 1), (3, 1)]
         assert first.assignment() == second.assignment() == {TopicPartition(queue.name, 0)}
         assert first.lock_timeout_ms == 30_000
+        assert await first.commit() == await second.commit() == {}
     assert await queue.rest() == [(4, 1)]
 
 
@@ -112,7 +113,7 @@ async def test_a_task_that_only_makes_the_call_has_not_processed_its_record(queu
     assert await queue.rest() == [(1, 2), (2, 2), (3, 2), (4, 2)]
 
 
-async def test_only_a_task_that_returns_has_processed_its_record(queue):
+async def test_a_task_that_ends_in_any_way_has_not_confirmed_its_record(queue):
     async def process(member, end):
         record = await member.getone()
         taken.append(record)
@@ -130,12 +131,13 @@ async def test_only_a_task_that_returns_has_processed_its_record(queue):
         workers[2].cancel()
         await asyncio.wait(workers[:3])
     workers[3].cancel()
-    assert await queue.rest() == [(1, 2), (2, 2), (3, 2), (4, 1)]
+    assert await queue.rest() == [(0, 2), (1, 2), (2, 2), (3, 2), (4, 1)]
 
 
 async def test_records_that_were_fetched_and_not_handed_out_are_released(queue):
     async with queue.member(acquire_mode="batch_optimized") as member:
         assert summary(await take(member, 2)) == [(0, 1), (1, 1)]
+        await member.commit()
     assert await queue.rest() == [(2, 2), (3, 2), (4, 2)]
 
 
@@ -184,16 +186,18 @@ def test_each_thread_of_a_blocking_member_acknowledges_its_own_records(servers):
     assert asyncio.run(queue.rest()) == [(0, 2), (3, 2), (4, 1)]
 
 
-@pytest.mark.parametrize(("last_line", "first_left"), [("", 1), ("raise SystemExit", 0)])
-async def test_a_program_that_never_closes_accepts_only_if_it_finishes(
-    queue, last_line, first_left
-):
+@pytest.mark.parametrize(
+    ("last_line", "first_left"), [("member.commit()", 1), ("", 0), ("raise SystemExit", 0)]
+)
+async def test_a_program_that_never_closes_accepts_only_if_it_commits(queue, last_line, first_left):
     options = f"group_id={queue.name!r}, bootstrap_servers={queue.servers!r}"
     program = (
         "from minikafka.sync import ShareConsumer\n"
-        f"print(ShareConsumer({queue.name!r}, {options}).start().getone().offset)\n{last_line}"
+        f"member = ShareConsumer({queue.name!r}, {options}).start()\n"
+        f"print(member.getone().offset)\n{last_line}"
     )
     command = [sys.executable, "-c", program]
     done = await asyncio.to_thread(subprocess.run, command, capture_output=True, timeout=DEADLINE_S)
-    assert (done.stdout, done.stderr) == (b"0\n", b"")
+    assert done.stdout == b"0\n"
+    assert done.stderr.count(b"\n") == done.stderr.count(b"call commit()") == 1 - first_left
     assert [number for number, _ in await queue.rest()] == list(range(first_left, 5))

@@ -136,6 +136,7 @@ class Run:
     def rebalance(self, _: TopicPartition) -> None:
         """Let the second member join or leave, and read until the partitions have moved."""
         if self.second.subscription():
+            self.second.getmany(0, 0)  # Confirms its last record.
             self.second.unsubscribe()
             while len(self.first.assignment()) < len(self.names):
                 self.read(self.first)

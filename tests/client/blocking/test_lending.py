@@ -83,7 +83,7 @@ def test_positions_and_commits_cover_only_the_records_that_were_taken(shared_bro
     with pytest.raises(ClientNotRunning):
         consumer.getone()
     with consumer:
-        assert consumer.getone().offset == 6
+        assert consumer.getone().offset == 5
 
 
 def test_a_consumer_without_a_group_restarts_at_the_first_lent_record(shared_broker, name):
@@ -105,7 +105,7 @@ def test_pause_seek_and_unsubscribe_apply_to_the_next_record(shared_broker, name
         consumer.unsubscribe()
         with pytest.raises(KafkaError):
             consumer.getone(0)
-        assert consumer.committed(name) == 31
+        assert consumer.committed(name) == 30
 
 
 def test_an_error_of_a_deserializer_comes_at_its_record(shared_broker, name):

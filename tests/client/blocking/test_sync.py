@@ -493,13 +493,14 @@ def test_a_rebalance_listener_can_call_the_consumer(shared_broker):
         assert consumer.subscription() == {"sync-group"}
         assert int(consumer.getone(timeout_ms=30_000).value) == 0
         assert consumer.assignment() == {partition}
-        consumer.commit(consumer.getone(timeout_ms=30_000))
-        assert consumer.committed(partition) == 2
+        consumer.commit({partition: 1})
+        assert consumer.committed(partition) == 1
+        assert int(consumer.getone(timeout_ms=30_000).value) == 1
         assert int(consumer.getone(timeout_ms=30_000).value) == 2
         consumer.unsubscribe()
     assert watch.heard == [("assigned", {partition}), ("revoked", {partition})]
     with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
-        assert admin.list_group_offsets("sync")[partition].offset == 3
+        assert admin.list_group_offsets("sync")[partition].offset == 2
 
 
 def test_a_rebalance_listener_can_unsubscribe_but_not_read(shared_broker):
@@ -548,7 +549,7 @@ def test_sent_records_are_delivered_at_exit_without_close(shared_broker):
         assert consumer.end_offsets([("sync-exit", 0)]) == {TopicPartition("sync-exit", 0): 100}
 
 
-def test_an_open_member_commits_and_leaves_its_group_at_exit(shared_broker):
+def test_an_open_member_leaves_its_group_at_exit(shared_broker):
     program = """
         from minikafka import RebalanceListener
         from minikafka.sync import Consumer, Producer
@@ -559,6 +560,7 @@ def test_an_open_member_commits_and_leaves_its_group_at_exit(shared_broker):
         ).start()
         consumer.subscribe(["sync-left"], listener=RebalanceListener())
         print(len(consumer.getmany(timeout_ms=30_000, max_records=3)))
+        consumer.commit()
     """
     create(shared_broker, "sync-left")
     output, errors = finish(start(program, shared_broker))

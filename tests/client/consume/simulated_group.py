@@ -60,6 +60,7 @@ class SimulatedGroup(SimulatedCluster):
     def consumer(self, **options: Any) -> Consumer:
         options = {"metadata_max_age_ms": METADATA_AGE_S * 1000, **KINDS[self.kind], **options}
         options = {"group_id": "g", "wall_clock": lambda: self.now_ms / 1000, **options}
+        options.setdefault("auto_offset_reset", "latest")
         return Consumer("t", allow_auto_create_topics=False, **self.options(), **options)
 
     async def write(self) -> None:

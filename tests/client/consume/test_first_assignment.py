@@ -51,6 +51,7 @@ def options(shared_broker, topic, request) -> dict:
         "bootstrap_servers": shared_broker.bootstrap_servers,
         "group_id": topic,
         "group_protocol": request.param,
+        "auto_offset_reset": "latest",
         "fetch_max_wait_ms": 10,
         "default_api_timeout_ms": DEADLINE_MS,
     }
@@ -92,7 +93,7 @@ def test_a_seek_to_the_beginning_applies_to_the_first_partitions(topic, options,
 
 @pytest.mark.parametrize("reset", ["earliest", "latest", "none"])
 def test_a_seek_to_the_end_means_the_end_at_that_time(shared_broker, topic, options, reset):
-    with Consumer(topic, auto_offset_reset=reset, **options) as consumer:
+    with Consumer(topic, **options | {"auto_offset_reset": reset}) as consumer:
         shared_broker.produce(topic, b"before the seek")
         consumer.seek_to_end()
         shared_broker.produce(topic, b"new")

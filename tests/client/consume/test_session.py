@@ -84,6 +84,7 @@ async def test_a_new_subscription_continues_at_the_committed_offset(shared_broke
     await create(shared_broker, "again")
     async with consumer_of(shared_broker, "again", group_id="again") as consumer:
         numbers = await take(consumer, 6)
+        await consumer.commit()
         await consumer.unsubscribe()
         assert consumer.assignment() == consumer.subscription() == set()
         assert await consumer.getmany(timeout_ms=20) == {}
@@ -104,7 +105,7 @@ async def test_unsubscribe_completes_if_the_listener_fails(shared_broker):
     consumer = consumer_of(shared_broker, group_id="failing")
     consumer.subscribe(["failing"], listener=Failing())
     async with consumer:
-        numbers = await take(consumer, 2)
+        numbers = (await take(consumer, 3))[:2]  # The last one is not confirmed.
         with pytest.raises(ZeroDivisionError):
             await consumer.unsubscribe()
         assert consumer.assignment() == set()
@@ -171,6 +172,7 @@ async def test_partitions_assigned_before_start_continue_at_the_committed_offset
         consumer.assign([("assigned-early", 0)])
         async with consumer:
             assert await take(consumer, len(numbers)) == list(numbers)
+            await consumer.commit()
 
 
 async def test_assign_commits_the_positions_of_the_previous_partitions(shared_broker):
@@ -181,7 +183,7 @@ async def test_assign_commits_the_positions_of_the_previous_partitions(shared_br
         consumer.assign([("assigned-anew", 1)])
         await take(consumer, 1)
         await consumer.commit()
-        assert await consumer.committed(("assigned-anew", 0)) == 3
+        assert await consumer.committed(("assigned-anew", 0)) == 2
 
 
 async def test_a_missing_topic_is_an_error_only_at_the_start(shared_broker):
@@ -293,13 +295,17 @@ async def test_members_share_the_partitions_and_read_each_record_once(
     assert sorted(numbers) == list(range(COUNT))
 
 
-async def test_close_commits_the_records_of_an_interrupted_loop(shared_broker, topic):
+async def test_close_commits_all_but_the_record_at_which_a_loop_ends(shared_broker, topic):
     numbers: list[int] = []
+    is_interrupted = False
     while len(numbers) < COUNT:
         async with reader_of(shared_broker, topic) as consumer:
             async for record in consumer:
+                if len(numbers) == 30 and not is_interrupted:
+                    is_interrupted = True
+                    break
                 numbers.append(int(record.value))
-                if len(numbers) in (30, COUNT):
+                if len(numbers) == COUNT:
                     break
     assert sorted(numbers) == list(range(COUNT))
 
@@ -472,7 +478,7 @@ async def test_auto_commit_excludes_records_that_are_being_processed(scripted, g
             group.heartbeat_generation = 0
             await until(lambda: group.heartbeat_generation)
             assert group.committed.get(T0, 0) <= number
-    assert group.committed == {T0: 10}
+    assert group.committed == {T0: 9}
     offsets = [commit[T0] for commit in group.commits]
     assert offsets == sorted(offsets)
     assert len(offsets) > 2
@@ -572,7 +578,7 @@ async def test_a_lost_partition_that_returns_continues_at_the_committed_offset(s
         assert await take(consumer, 4) == [0, 1, 2, 3]
         await group.expel(consumer)
         group.committed = {T0: 8}  # by the owner in between
-        assert await take(consumer, 1) == [8]
+        assert await take(consumer, 2) == [8, 9]
     assert group.commits == [{T0: 9}]
 
 
@@ -641,7 +647,7 @@ async def test_a_consumer_with_assigned_partitions_commits_without_membership(sc
         bootstrap_servers=scripted.bootstrap_servers, group_id="g", auto_offset_reset="earliest"
     ) as consumer:
         consumer.assign([T0])
-        await take(consumer, 3)
+        await take(consumer, 4)
     (request,) = scripted.requests_of(OFFSET_COMMIT)
     assert (request.generation_id_or_member_epoch, request.member_id) == (-1, "")
     assert group.committed == {T0: 3}

@@ -399,16 +399,17 @@ async def test_close_repeats_a_commit_without_a_lookup(scripted, group, is_finis
         await read_new_record(group, consumer)
         await consumer.commit()
         lookups = len(scripted.requests_of(OFFSET_FETCH))
-        await consumer._stop(commits=is_finished)
+        await consumer._stop(has_failed=not is_finished)
     assert group.commits == [{T0: 10}, {T0: 11}, {T0: 11}]
     assert len(scripted.requests_of(OFFSET_FETCH)) == lookups
 
 
-async def test_a_failed_program_keeps_the_offset_of_its_transaction(scripted, group):
+@pytest.mark.parametrize("has_failed", [True, False])
+async def test_close_keeps_the_offset_of_a_transaction(scripted, group, has_failed):
     async with member_at(scripted, **AUTOMATIC) as consumer:
         await read_new_record(group, consumer)
         group.committed[T0] = 11
-        await consumer._stop(commits=False)
+        await consumer._stop(has_failed=has_failed)
     assert group.committed[T0] == 11
 
 
@@ -465,6 +466,7 @@ def test_the_last_commit_has_changed_and_unchanged_positions():
         async with group.consumer(auto_commit_interval_ms=60_000) as consumer:
             await group.write()
             await take(consumer, 2)
+            assert await consumer.getmany() == {}
             await consumer.commit({T0: 2})
             commits = consumer._running.group.commits
             delayed = Commit({T0: OffsetAndMetadata(0)}, None)

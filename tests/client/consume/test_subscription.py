@@ -384,7 +384,7 @@ async def test_read_uncommitted_returns_aborted_records(scripted):
     log = batch(0, 2, pid=7) + marker(2, ABORT, pid=7) + batch(3)
     scripted.handlers[FETCH] = fetched(log, aborted(7, 0))
     ScriptedGroup(scripted)
-    async with member_at(scripted, group_id=None) as consumer:
+    async with member_at(scripted, group_id=None, isolation_level="read_uncommitted") as consumer:
         assert await take(consumer, 3) == [0, 1, 3]
 
 

@@ -163,17 +163,9 @@ async def test_a_consumer_left_open_commits_only_finished_records(
 
 
 @pytest.mark.parametrize(
-    ("error", "commits"),
-    [
-        (ZeroDivisionError(), False),
-        (asyncio.CancelledError(), False),
-        (SystemExit(1), False),
-        (SystemExit(), True),
-    ],
+    "error", [ZeroDivisionError(), asyncio.CancelledError(), SystemExit(1), SystemExit()]
 )
-async def test_close_in_finally_commits_nothing_after_a_failure(
-    scripted, group, caplog, error, commits
-):
+async def test_close_in_finally_commits_nothing_after_a_failure(scripted, group, caplog, error):
     consumer = await member_at(scripted, enable_auto_commit=True).start()
     consumer.subscribe(["t"])
     with contextlib.suppress(type(error)):
@@ -182,8 +174,8 @@ async def test_close_in_finally_commits_nothing_after_a_failure(
             raise error
         finally:
             await consumer.close()
-    assert group.committed == ({("t", 0): 10} if commits else {})
-    assert len(caplog.records) == (0 if commits else 1)
+    assert group.committed == {}
+    assert len(caplog.records) == 1
 
 
 async def test_an_exception_from_before_the_consumer_is_no_failure(scripted, group):
@@ -194,7 +186,7 @@ async def test_an_exception_from_before_the_consumer_is_no_failure(scripted, gro
         consumer.subscribe(["t"])
         await take(consumer, 10)
         await consumer.close()
-    assert group.committed == {("t", 0): 10}
+    assert group.committed == {("t", 0): 9}
 
 
 def test_a_cluster_keeps_its_last_view_after_its_loop(address, topic):

@@ -5,7 +5,7 @@ import pytest
 from minikafka.client.share.takers import Takers
 from minikafka.protocol.api.share_acknowledge import ACCEPT, RELEASE
 
-OUTCOMES = {"running": None, "returned": True, "raised": False}
+OUTCOMES = {"running": False, "ended": True}
 
 
 @pytest.mark.parametrize(
@@ -16,9 +16,8 @@ OUTCOMES = {"running": None, "returned": True, "raised": False}
         ("caller", "loop", "new loop", [RELEASE]),
         ("caller", "loop", None, [RELEASE]),
         ("running", None, None, []),
-        ("returned", None, None, [ACCEPT]),
-        ("returned", "loop", None, [RELEASE]),
-        ("raised", None, None, [RELEASE]),
+        ("ended", None, None, [RELEASE]),
+        ("ended", "loop", None, [RELEASE]),
     ],
 )
 def test_the_next_call_settles_the_records_that_nobody_processes(taker, its_loop, next_loop, kinds):

@@ -1,0 +1,258 @@
+"""A consumer with default options skips no record, and gets none of an aborted transaction.
+
+tests/kafka runs these tests with Apache Kafka too.
+"""
+
+import asyncio
+import contextlib
+import itertools
+import sys
+import uuid
+from collections import Counter
+from random import Random
+
+import pytest
+
+from minikafka import (
+    ConfigChange,
+    ConfigResource,
+    Consumer,
+    NewTopic,
+    RebalanceListener,
+    ShareConsumer,
+    TopicPartition,
+    sync,
+)
+
+from ..support.waiting import DEADLINE_MS, block_until
+
+pytestmark = pytest.mark.slow
+
+WARNING = "call commit() after processing, and never in `finally`"
+READS = ["for", "getone", "getmany"]
+INTERRUPTED_ENDS = ["caught", "raised", "finally", "exit", "unsubscribe"]
+
+
+@pytest.fixture
+def servers(shared_broker) -> str:
+    return shared_broker.bootstrap_servers
+
+
+class Orders:
+    """A new topic with numbered records, and a group of the same name."""
+
+    def __init__(self, servers: str, admin: sync.AdminClient) -> None:
+        self.servers, self.admin, self.name = servers, admin, uuid.uuid4().hex
+        self.options = {"bootstrap_servers": servers, "group_id": self.name}
+        self.options |= {"fetch_max_wait_ms": 10, "default_api_timeout_ms": DEADLINE_MS}
+        self.count = 0
+        admin.create_topics([NewTopic(self.name, 2)])
+
+    def write(self, count: int, partitions: int = 2) -> None:
+        with sync.Producer(bootstrap_servers=self.servers, batch_size_bytes=150) as producer:
+            for number in range(self.count, self.count + count):
+                producer.send(self.name, b"%d" % number, partition=number % partitions)
+        self.count += count
+
+    def committed(self) -> dict[int, int]:
+        offsets = self.admin.list_group_offsets(self.name)
+        return {name.partition: each.offset for name, each in offsets.items() if each.offset}
+
+
+@pytest.fixture
+def orders(servers):
+    with sync.AdminClient(bootstrap_servers=servers) as admin:
+        yield Orders(servers, admin)
+
+
+class Run:
+    """One run of a program, which stops in or after its record with the number `length`."""
+
+    def __init__(self, done: Counter, read: str, end: str, length: int) -> None:
+        self.done, self.read, self.end, self.left = done, read, end, length
+
+    def process(self, records) -> None:
+        for record in records:
+            self.left -= 1
+            if self.left == 0 and self.end != "commit":
+                raise SystemExit(0) if self.end == "exit" else ConnectionError
+            self.done[int(record.value)] += 1
+
+    @property
+    def inside(self):
+        is_caught = self.end in ("caught", "unsubscribe")
+        return contextlib.suppress(ConnectionError) if is_caught else contextlib.nullcontext()
+
+    def blocking(self, consumer) -> None:
+        closing = contextlib.closing(consumer.start()) if self.end in ("finally", "exit") else None
+        with contextlib.suppress(ConnectionError, SystemExit), closing or consumer:
+            with self.inside:
+                records = iter(consumer)
+                while self.left > 0:
+                    if self.read == "getmany":
+                        limit = self.left if self.end == "commit" else 7
+                        self.process(itertools.chain(*consumer.getmany(100, limit).values()))
+                    else:
+                        self.process([next(records) if self.read == "for" else consumer.getone()])
+                consumer.commit()
+            if self.end == "unsubscribe" and hasattr(consumer, "unsubscribe"):
+                consumer.unsubscribe()
+
+    async def in_asyncio(self, consumer) -> None:
+        with contextlib.suppress(ConnectionError, SystemExit):
+            async with contextlib.AsyncExitStack() as stack:
+                if self.end in ("finally", "exit"):
+                    stack.push_async_callback((await consumer.start()).close)
+                else:
+                    await stack.enter_async_context(consumer)
+                with self.inside:
+                    await self._read(consumer)
+                    await consumer.commit()
+                if self.end == "unsubscribe" and hasattr(consumer, "unsubscribe"):
+                    await consumer.unsubscribe()
+
+    async def _read(self, consumer) -> None:
+        records = aiter(consumer)
+        while self.left > 0:
+            if self.read == "getmany":
+                limit = self.left if self.end == "commit" else 7
+                self.process(itertools.chain(*(await consumer.getmany(100, limit)).values()))
+            else:
+                self.process([await (anext(records) if self.read == "for" else consumer.getone())])
+
+
+@pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.long) for n in (1, 2))])
+@pytest.mark.parametrize("ends", [INTERRUPTED_ENDS, ["commit"]], ids=["interrupted", "clean"])
+@pytest.mark.parametrize("is_blocking", [True, False], ids=["blocking", "asyncio"])
+@pytest.mark.parametrize("kind", [Consumer, ShareConsumer])
+def test_no_end_of_a_program_skips_a_record(orders, kind, is_blocking, ends, seed, caplog):
+    random, done = Random(seed), Counter()
+    if kind is ShareConsumer:
+        start = ConfigChange("share.auto.offset.reset", "earliest")
+        orders.admin.incremental_alter_configs({ConfigResource.group(orders.name): [start]})
+
+    def run(read: str, end: str, length: int) -> None:
+        program = Run(done, read, end, length)
+        if is_blocking:
+            program.blocking(getattr(sync, kind.__name__)(orders.name, **orders.options))
+        else:
+            asyncio.run(program.in_asyncio(kind(orders.name, **orders.options)))
+
+    ways = list(itertools.product(READS, ends))
+    random.shuffle(ways)
+    for read, end in ways:
+        length = random.randint(1, 12)
+        orders.write(length + random.randrange(8))
+        caplog.clear()
+        run(read, end, length)
+        assert caplog.text.count(WARNING) == (end != "commit"), (read, end)
+        # Each record that this run has not processed is still there.
+        with getattr(sync, kind.__name__)(orders.name, **orders.options) as rest:
+            while len(done) < orders.count:
+                done[int(rest.getone().value)] += 1
+            while batches := rest.getmany(20):
+                done.update(int(each.value) for each in itertools.chain(*batches.values()))
+    assert sorted(done) == list(range(orders.count))
+    assert ends != ["commit"] or set(done.values()) == {1}
+
+
+@pytest.mark.parametrize("end", ["close", "unsubscribe", "listener"])
+def test_the_records_before_the_last_one_are_committed(orders, end, caplog):
+    class Listener(RebalanceListener):
+        def on_partitions_revoked(self, revoked):
+            consumer.commit()
+
+    orders.write(10, partitions=1)
+    with sync.Consumer(**orders.options, enable_auto_commit=end != "listener") as consumer:
+        consumer.subscribe([orders.name], listener=Listener())
+        assert [each.offset for each in itertools.islice(consumer, 4)] == [0, 1, 2, 3]
+        if end == "unsubscribe":
+            consumer.unsubscribe()
+    assert orders.committed() == {0: 3}
+    assert caplog.text.count(WARNING) == 1
+
+
+def test_a_commit_of_some_records_confirms_only_these(orders):
+    orders.write(10, partitions=1)
+    with sync.Consumer(orders.name, **orders.options) as consumer:
+        consumer.getone()
+        (records,) = consumer.getmany(DEADLINE_MS).values()
+        consumer.commit(records[1])
+    assert orders.committed() == {0: 3}
+
+
+def test_assign_commits_only_processed_records(orders):
+    orders.write(10, partitions=1)
+    first, second = (TopicPartition(orders.name, index) for index in range(2))
+    with sync.Consumer(**orders.options) as consumer:
+        consumer.assign([first])
+        assert [consumer.getone().offset for _ in range(2)] == [0, 1]
+        consumer.assign([first, second])
+        assert consumer.committed(first) is None
+        assert consumer.getone().offset == 2
+        consumer.assign([second])
+        block_until(orders.committed)
+    assert orders.committed() == {0: 2}
+
+
+def test_a_poll_without_records_confirms_the_earlier_ones(orders, caplog):
+    orders.write(3, partitions=1)
+    with sync.Consumer(orders.name, **orders.options) as consumer:
+        assert len(list(itertools.islice(consumer, 3))) == 3
+        assert consumer.getmany() == {}
+    assert orders.committed() == {0: 3}
+    assert WARNING not in caplog.text
+
+
+def test_an_exit_with_status_0_commits_nothing(orders):
+    orders.write(10, partitions=1)
+    consumer = sync.Consumer(orders.name, **orders.options).start()
+    with pytest.raises(SystemExit), contextlib.closing(consumer):
+        sys.exit(len(list(itertools.islice(consumer, 4))) - 4)
+    assert orders.committed() == {}
+
+
+def test_close_keeps_the_offset_that_a_transaction_has_committed(orders, servers, caplog):
+    orders.write(3, partitions=1)
+    with (
+        sync.Producer(bootstrap_servers=servers, transactional_id=orders.name) as producer,
+        sync.Consumer(orders.name, **orders.options) as consumer,
+    ):
+        for record in itertools.islice(consumer, 3):
+            with producer.transaction():
+                producer.send_offsets_to_transaction(record, consumer.group_metadata())
+        assert consumer.committed((orders.name, 0)) == 3
+    assert orders.committed() == {0: 3}
+    assert WARNING not in caplog.text
+
+
+def test_a_group_reads_old_records_and_added_partitions(orders):
+    def read(count: int) -> list[int]:
+        with sync.Consumer(orders.name, **orders.options) as consumer:
+            values = [int(consumer.getone().value) for _ in range(count)]
+            consumer.commit()
+        return sorted(values)
+
+    orders.write(4)
+    assert read(4) == [0, 1, 2, 3]
+    orders.admin.create_partitions({orders.name: 3})
+    block_until(lambda: len(orders.admin.describe_topics([orders.name])[0].partitions) == 3)
+    orders.write(6, partitions=3)
+    orders.admin.delete_records({TopicPartition(orders.name, 0): 3})  # the record with 6
+    assert read(5) == [4, 5, 7, 8, 9]
+
+
+def test_a_consumer_gets_only_committed_records(orders, servers):
+    with (
+        sync.Producer(bootstrap_servers=servers, transactional_id=orders.name) as producer,
+        sync.Consumer(orders.name, **orders.options) as consumer,
+    ):
+        producer.begin_transaction()
+        producer.send_and_wait(orders.name, b"aborted", partition=0)
+        producer.abort_transaction()
+        orders.write(1)
+        assert consumer.getone().value == b"0"
+        with producer.transaction():
+            producer.send_and_wait(orders.name, b"committed", partition=0)
+            assert consumer.getmany(100) == {}
+        assert consumer.getone().value == b"committed"
