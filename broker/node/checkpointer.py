@@ -161,10 +161,14 @@ class Checkpointer:
     async def save(self) -> None:
         """Save the offsets of all open logs; raises StorageError."""
         rows, partitions = self._rows(), self._replicas.partitions.items()
-        restarted = [name for name, each in partitions if self._may_restart_again(each)]
-        for name in restarted:
+        lowered = [
+            name
+            for name, each in partitions
+            if each.truncation.is_planned or self._may_restart_again(each)
+        ]
+        for name in lowered:
             del rows[name]
-        await self._checkpoints.save(rows, [*self._replicas.unserved, *self._opening, *restarted])
+        await self._checkpoints.save(rows, [*self._replicas.unserved, *self._opening, *lowered])
 
     def _may_restart_again(self, partition: Partition) -> bool:
         """Whether a follower has restarted at its leader's log start, and has copied nothing yet.

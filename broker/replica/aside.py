@@ -88,6 +88,7 @@ def truncate_to(files: Files, partition: Partition, offset: int) -> list[str]:
             raise
         with _renamed(files, log, log.segments[len(staying) :], CUT_ENDING) as renamed:
             following.truncate_to(partition, offset)
+            log.finish_truncation()  # Otherwise a crash could lead to a second copy.
     return copies + renamed
 
 

@@ -82,9 +82,11 @@ class Truncation:
     They are done in small steps, so that they do not block the event loop.
     """
 
-    __slots__ = ("end_copy", "may_have_stale_copy", "replay")
+    __slots__ = ("end_copy", "is_planned", "may_have_stale_copy", "replay")
 
     def __init__(self) -> None:
+        self.is_planned = False
+        """Whether the checkpoints are lowered for a truncation, and must stay so."""
         self.replay: Replay | None = None
         """The replay of the log that rebuilds the producer state at the offset to which the
         follower is about to truncate. None if none is under way."""

@@ -90,6 +90,9 @@ class NoStorage:
     async def save_epochs(self, partitions: Collection[Partition]) -> None:
         """Keep the epochs in memory."""
 
+    async def before_truncations(self, offsets) -> None:
+        """Do nothing: there are no checkpoints."""
+
     def before_truncation(self, partition: Partition, offset: int) -> None:
         """Do nothing: there are no checkpoints."""
 
