@@ -238,6 +238,7 @@ class ReadingClient(Client):
         reader = f"{self.name}.{self._consumers}"
         consumer = Consumer(
             auto_offset_reset="earliest",
+            isolation_level="read_uncommitted",
             default_api_timeout_ms=API_TIMEOUT_MS,
             fetch_max_wait_ms=self.random.choice((50, 500)),
             **self.options(),
@@ -317,6 +318,7 @@ class MemberClient(Client):
             group_id=GROUP,
             enable_auto_commit=False,
             auto_offset_reset="earliest",
+            isolation_level="read_uncommitted",
             default_api_timeout_ms=API_TIMEOUT_MS,
             **options,
             **self.options(),

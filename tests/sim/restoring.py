@@ -115,7 +115,9 @@ class Restores:
 
     async def _keep_reading(self) -> None:
         options = self._world._client_options("survivor")
-        consumer = Consumer(auto_offset_reset="earliest", **options)
+        consumer = Consumer(
+            auto_offset_reset="earliest", isolation_level="read_uncommitted", **options
+        )
         consumer.assign([(OLD_TOPIC, 0)])
         async with consumer:
             async for record in consumer:

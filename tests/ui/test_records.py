@@ -258,6 +258,25 @@ async def test_an_unreadable_batch_does_not_hide_the_other_records(page, shared_
     assert (shown, len(problems)) == (["c"], 1)
 
 
+async def test_pages_and_new_records_include_those_of_open_transactions(page, shared_broker):
+    await fill(shared_broker, "pending", [b"old"])
+    options = {"bootstrap_servers": shared_broker.bootstrap_servers, "transactional_id": "pending"}
+    async with (
+        asyncio.timeout(DEADLINE_S),
+        Producer(**options) as producer,
+        producer.transaction(),
+        page.session.get("/api/topics/pending/tail") as response,
+    ):
+        values = values_of(response)
+        await anext(values)
+        await producer.send_and_wait("pending", b"open")
+        while not (shown := texts(await anext(values))):
+            pass
+        assert shown == ["open"]
+        assert texts(await page.get(TOPIC.format("pending"))) == ["old", "open"]
+        assert texts(await page.get(TOPIC.format("pending") + "?filter=ope")) == ["open"]
+
+
 async def test_new_records_arrive_as_events(page, shared_broker):
     await fill(shared_broker, "live", [b"old"])
     async with (

@@ -1,11 +1,17 @@
 """The commands that read records, beside an aborted and an open transaction."""
 
+import contextlib
 import json
 
 import pytest
 
 from minikafka import ConfigChange, ConfigResource, sync
+from minikafka.cli.container import kafka_commands
 from minikafka.client import finite_consumer
+from minikafka.tasks.formats.names import TASK_PREFIX
+
+from ...support.dead_letters import new_shop
+from ...support.queue_admin import envelope
 
 
 @pytest.fixture
@@ -78,3 +84,43 @@ def test_a_share_group_keeps_the_isolation_of_the_broker(on_broker, shared_broke
 def test_the_benchmark_reads_the_whole_log(on_broker, topic, producer):
     outcome = on_broker("bench", "consume", "--topic", topic, "-o", "json")
     assert json.loads(outcome.out.splitlines()[-1])["records"] == 5
+
+
+def test_the_console_consumer_has_the_default_of_kafka(shared_broker, topic, producer, capfd):
+    arguments = ["--bootstrap-server", shared_broker.bootstrap_servers, "--topic", topic]
+    arguments += ["--from-beginning", "--max-messages", "5"]
+    assert kafka_commands.main("kafka-console-consumer", arguments) == 0
+    assert capfd.readouterr().out == "first\naborted\nsecond\nopen\nlast\n"
+
+
+@contextlib.contextmanager
+def open_transaction(broker, topic: str, value: bytes, headers=()):
+    """Write a record in a transaction that is aborted, and again in one that is open meanwhile."""
+    with sync.Producer(**broker.client_options, transactional_id=topic) as producer:
+        producer.begin_transaction()
+        producer.send_and_wait(topic, value, headers=headers, partition=0)
+        producer.abort_transaction()
+        broker.records(topic)  # Waits for the marker.
+        with producer.transaction():
+            producer.send_and_wait(topic, value, headers=headers, partition=0)
+            yield
+
+
+@pytest.mark.parametrize("name", ["list", "show", "resend"])
+def test_dead_letters_count_only_when_they_are_committed(on_broker, shared_broker, name):
+    shop = new_shop(shared_broker.bootstrap_servers)
+    shop.fail([b"failed"])
+    (letter,) = shared_broker.records(shop.dead)
+    with open_transaction(shared_broker, shop.dead, b"pending", letter.headers):
+        status, out, _ = on_broker("dead-letters", name, shop.dead, "-o", "json")
+    assert (status, [json.loads(line)["offset"] for line in out.splitlines()]) == (0, [0])
+
+
+def test_jobs_are_listed_only_when_they_are_committed(on_broker, shared_broker):
+    topic = f"{TASK_PREFIX}beside"
+    shared_broker.create_topic(topic, 1)
+    shared_broker.produce(topic, envelope("welcome", 1))
+    with open_transaction(shared_broker, topic, envelope("pending", 2)):
+        for command in ("jobs", "show"):
+            status, out, _ = on_broker("queue", command, "beside", "-o", "json")
+            assert (status, "welcome" in out, "pending" in out) == (0, True, False)
