@@ -19,15 +19,13 @@ class Member:
 
     def __init__(self, name: str, group: str) -> None:
         self.name = name
-        self.consumer = Consumer(
-            TOPIC, bootstrap_servers=BOOTSTRAP, group_id=group, auto_offset_reset="earliest"
-        )
+        self.consumer = Consumer(TOPIC, bootstrap_servers=BOOTSTRAP, group_id=group)
         self.read_count = 0
         self.is_leaving = False
         self.reading = asyncio.create_task(self.read())
 
     async def read(self) -> None:
-        """Print each record. The consumer commits regularly, and at the end of the block."""
+        """Print each record. Asking for more records lets the consumer commit the earlier ones."""
         async with self.consumer:
             while not self.is_leaving:
                 batches = await self.consumer.getmany(timeout_ms=200)
@@ -36,6 +34,7 @@ class Member:
                         order, partition = record.value.decode(), record.partition
                         print(f"  {self.name} reads {order} from partition {partition}")
                         self.read_count += 1
+            await self.consumer.commit()  # Without this, the next member repeats the last records.
 
     async def leave(self) -> None:
         """Stop reading, and leave the group."""

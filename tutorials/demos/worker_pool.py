@@ -27,9 +27,7 @@ async def main() -> None:
     count = await provide_orders(await create_topic())
     group = new_group("demo-pool")
     print(f"Waiting for the worker to join the group {group}, and to process {count} orders.")
-    consumer = Consumer(
-        TOPIC, bootstrap_servers=BOOTSTRAP, group_id=group, auto_offset_reset="earliest"
-    )
+    consumer = Consumer(TOPIC, bootstrap_servers=BOOTSTRAP, group_id=group)
     async with Worker(consumer, handle, concurrency=Pool(min=2, max=4)) as worker:
         await worker.run(until=lambda statistics: statistics.done >= count)
         statistics = worker.statistics

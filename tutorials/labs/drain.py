@@ -46,11 +46,7 @@ async def run(settings: DrainSettings) -> None:
         await sink.add((record.value or b"").decode(errors="replace"))
 
     consumer = Consumer(
-        TOPIC,
-        bootstrap_servers=settings.bootstrap,
-        group_id=GROUP,
-        auto_offset_reset="earliest",
-        enable_auto_commit=False,
+        TOPIC, bootstrap_servers=settings.bootstrap, group_id=GROUP, enable_auto_commit=False
     )
     concurrency = Tasks(settings.slots * TASKS_PER_SLOT)
     async with Worker(consumer, handle, concurrency=concurrency) as worker:

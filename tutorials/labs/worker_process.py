@@ -26,7 +26,6 @@ async def run(settings: WorkerSettings) -> None:
         settings.topic,
         bootstrap_servers=settings.bootstrap,
         group_id=settings.topic,
-        auto_offset_reset="earliest",
         enable_auto_commit=False,
     )
     handler = Handler(settings.kind, parts_of(settings.way), settings.journal)

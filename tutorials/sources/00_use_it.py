@@ -124,16 +124,15 @@ data as JSON, Avro or Protobuf. A consumer reads the records whenever it is read
 """
 
 # %%
-with Consumer(mail_topic, bootstrap_servers=servers, auto_offset_reset="earliest") as consumer:
+with Consumer(mail_topic, bootstrap_servers=servers) as consumer:
     for _ in orders:
         record = consumer.getone(timeout_ms=10_000)
         print(f"offset {record.offset}: {record.value}")
 
 # %% [markdown]
 """
-The broker numbers the records as they arrive. This number is the **offset**.
-`auto_offset_reset="earliest"` starts at the oldest record; by default, a new consumer gets only
-records that are written after it has started.
+The broker numbers the records as they arrive. This number is the **offset**. A new consumer of
+minikafka starts at the oldest record.
 
 Run the cell again: the records are still there. In a classic message queue, such as a queue of
 RabbitMQ, a message is deleted once it is processed. Kafka keeps records for a set time, a week by
@@ -217,7 +216,6 @@ def member(topic, group, **options):
         topic,
         bootstrap_servers=servers,
         group_id=f"{topic}-{group}",
-        auto_offset_reset="earliest",
         enable_auto_commit=False,
         heartbeat_interval_ms=100,  # learn of new members quickly
         **options,
@@ -282,7 +280,11 @@ with member(topic, "billing") as cat:
 # %% [markdown]
 """
 Members of one group share the records. Different groups each get all of them, and have their own
-committed offsets.
+committed offsets. ben and cat have not committed, so their groups will get these records again.
+
+Without `enable_auto_commit=False`, a consumer also commits by itself, but only the records after
+which your program has asked for more. So a program that ends calls `commit()` for its last ones:
+after it has processed them, and never in `finally`, which also runs after a failure.
 
 ## A slow consumer
 
@@ -331,6 +333,7 @@ with member(topic, "mail", max_poll_interval_ms=2000) as ann:
     print("ann sends the e-mail for", record.value)  # and hangs: she asks for no more records
     with member(topic, "mail") as ben:
         print("ben sends the e-mail for", ben.getone().value)  # when ann has lost the partition
+        ben.commit()
     try:
         ann.commit(record)
     except KafkaError as error:
@@ -397,6 +400,8 @@ While they wait, they are stored in the broker, and survive a restart of the wor
 - **The same model.** Topics, keys, groups and commits work as shown here. Kafka writes the names of
   settings with dots, as in `group.id`. `kafka-consumer-groups.sh --describe` shows the lag, as
   `minikafka group describe` does.
+- **Most other clients start at the end.** By default, their new groups skip the records that are
+  already there. [Chapter 16](16_everyday_problems.ipynb#records-that-are-never-processed) shows it.
 - **Clients hash keys differently.** The Java client and minikafka's use murmur2. confluent-kafka
   uses CRC32, unless you set `partitioner=murmur2_random`. If you mix them, one key can end up in
   two partitions.

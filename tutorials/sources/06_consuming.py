@@ -381,8 +381,12 @@ In the next chapter, consumers save their offsets in your broker.
   `fetch.min.bytes`).
 - **Offsets are saved automatically, every 5 s** (`enable.auto.commit`). In the Java client, this is
   at least once if you finish all records before the next `poll`. confluent-kafka saves them in the
-  background, even for a record that you are still processing, so a crash can lose it. To be safe,
-  turn this off and commit after processing.
+  background, even for a record that you are still processing, so a crash can lose it. Both also
+  save them in `close`, even if the last record has failed. To be safe, turn this off and commit
+  after processing. minikafka's client saves an offset only when you ask for more, or call `commit`.
+- **Without a saved offset, a consumer starts at the end** (`auto.offset.reset=latest`), and never
+  gets the earlier records. minikafka's client starts at the oldest one.
+  [Chapter 16](16_everyday_problems.ipynb#records-that-are-never-processed) shows both losses.
 - **Zero-copy needs plain connections.** With TLS, the broker has to read the records to encrypt
   them.
 - **A search by time finds a record**, even in the middle of a batch. Your `find_offset` returns the

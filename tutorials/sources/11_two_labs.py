@@ -118,9 +118,8 @@ async def records_per_second(threads, wait_s):
         starts.append(time.perf_counter())
         time.sleep(wait_s)
 
-    options = {"bootstrap_servers": servers, "group_id": topic, "auto_offset_reset": "earliest"}
-    worker = Worker(Consumer(topic, **options), process, concurrency=Pool(threads, threads))
-    async with worker:
+    consumer = Consumer(topic, bootstrap_servers=servers, group_id=topic)
+    async with Worker(consumer, process, concurrency=Pool(threads, threads)) as worker:
         await worker.run(until=lambda statistics: statistics.done >= count)
     return count / (starts[-1] + wait_s - starts[0])
 

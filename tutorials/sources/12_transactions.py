@@ -351,13 +351,14 @@ afterwards, and a crash writes a result twice ("at least once").
 A committed offset is also a record, in the topic `__consumer_offsets`. So it can be part of the
 transaction. Then the result and the offset are committed together, or neither is. This is called
 **exactly once**. `minikafka.Worker` does this for you: the function returns the result.
+minikafka's consumers use `read_committed` by default.
 """
 
 # %%
 from minikafka import Consumer, ProducerRecord, Worker
 
 messages = f"messages-{time.time_ns()}"  # a new topic for each run
-count = len(broker.records("accounts", isolation_level="read_committed"))
+count = len(broker.records("accounts"))
 
 
 def message_for(record):
@@ -367,21 +368,12 @@ def message_for(record):
 
 
 consumer = Consumer(
-    "accounts",
-    bootstrap_servers=broker.bootstrap_servers,
-    group_id=f"bank-{time.time()}",
-    auto_offset_reset="earliest",
-    isolation_level="read_committed",
+    "accounts", bootstrap_servers=broker.bootstrap_servers, group_id=f"bank-{time.time()}"
 )
 async with Worker(consumer, message_for, exactly_once=True) as worker:
     await worker.run(until=lambda statistics: statistics.done >= count)
 
-async with Consumer(
-    messages,
-    bootstrap_servers=broker.bootstrap_servers,
-    auto_offset_reset="earliest",
-    isolation_level="read_committed",
-) as reader:
+async with Consumer(messages, bootstrap_servers=broker.bootstrap_servers) as reader:
     for _ in range(count):
         print((await reader.getone(timeout_ms=10_000)).value.decode())
 
@@ -484,8 +476,8 @@ delivers at least once. [The outbox](../docs/outbox.md) has the details, also fo
 
 ## In Apache Kafka
 
-- **Readers must ask for it.** The Java consumer's default is `isolation.level=read_uncommitted`, so
-  it returns aborted records. confluent-kafka's default is `read_committed`.
+- **Readers must ask for it.** The default of the Java consumer, kafka-python and aiokafka is
+  `read_uncommitted`, so they return aborted records. confluent-kafka's is `read_committed`.
 - **There is no `Worker`.** You call `sendOffsetsToTransaction` yourself, or use Kafka Streams with
   `processing.guarantee=exactly_once_v2`.
 - **There is no outbox.** You create the table yourself. The relay is often Debezium, which reads

@@ -111,9 +111,7 @@ run the cell, predict: how long do twenty members of a consumer group need?
 """
 
 # %%
-in_consumer_group = await experiment(
-    Consumer, new_queue(), group_protocol="consumer", auto_offset_reset="earliest"
-)
+in_consumer_group = await experiment(Consumer, new_queue(), group_protocol="consumer")
 
 # %% [markdown]
 """

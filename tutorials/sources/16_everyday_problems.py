@@ -12,7 +12,7 @@ first week with Kafka. It takes 25 minutes, and you need only [chapter 0](00_use
 [Open the notebook](README.md#run-the-notebooks), and run its first two code cells. Then read on,
 or go straight to your question:
 
-1. [Why does "earliest" read nothing? How do I replay?](#my-consumer-reads-nothing)
+1. [Why does my consumer miss records? How do I replay?](#my-consumer-reads-nothing)
 2. [Why are my records still there after `retention.ms`?](#old-records-are-still-there)
 3. [How do I empty a topic?](#i-want-an-empty-topic)
 4. [Why is my record refused as too large?](#my-record-is-too-large)
@@ -43,6 +43,7 @@ import os
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from itertools import count
 from pathlib import Path
 
@@ -97,6 +98,8 @@ def write(kafka, topic, value, options=None):
 
 *"I have set `auto.offset.reset=earliest`, and the topic has records. The first run read them all,
 but now I get none."*
+
+In minikafka's client, `earliest` is the default:
 """
 
 
@@ -104,9 +107,7 @@ but now I get none."*
 def run_consumer(topic, group):
     """Read up to the end of the topic, commit, and return the values."""
     partition, values = TopicPartition(topic, 0), []
-    with Consumer(
-        bootstrap_servers=broker.bootstrap_servers, group_id=group, auto_offset_reset="earliest"
-    ) as consumer:
+    with Consumer(bootstrap_servers=broker.bootstrap_servers, group_id=group) as consumer:
         consumer.assign([partition])
         end = consumer.end_offsets([partition])[partition]
         while consumer.position(partition) < end:
@@ -147,6 +148,60 @@ minikafka group reset-offsets mail --topic orders --to beginning
 kafka-consumer-groups.sh --bootstrap-server localhost:9092 --group mail --topic orders \
     --reset-offsets --to-earliest --execute
 ```
+
+### Records that are never processed
+
+The defaults of most other clients skip records in two ways. This cell starts a new group with
+confluent-kafka. Then it twice runs a program that fails at its first record, and closes its
+consumer. Predict which record the second run gets.
+"""
+
+
+# %%
+def confluent_consumer(topic, options=None):
+    address = {"bootstrap.servers": broker.bootstrap_servers, "log_level": 0}
+    consumer = confluent_kafka.Consumer(address | {"group.id": topic} | (options or {}))
+    consumer.subscribe([topic])
+    return closing(consumer)
+
+
+with confluent_consumer(new_topic("apples", "figs")) as consumer:
+    print("a new group gets:", record := consumer.poll(2))
+assert record is None
+
+fruit, tried = new_topic("apples", "figs"), []
+for _ in range(2):
+    with confluent_consumer(fruit, {"auto.offset.reset": "earliest"}) as consumer:
+        tried.append(consumer.poll(30).value())  # the e-mail fails, so the program gives up
+print("two runs try:    ", tried)
+assert tried == [b"apples", b"figs"]
+
+# %% [markdown]
+"""
+1. **A new group starts at the end** (`auto.offset.reset=latest`), after the existing records.
+2. **`close` commits all that the consumer has returned**, so nobody tries the apples again.
+
+The Java client, kafka-python and aiokafka do both, too.
+
+**The cure.** Set `auto.offset.reset=earliest` and `enable.auto.commit=false`, and commit after
+processing. minikafka's client needs neither option. It counts a record as processed only when the
+program asks for more, or calls `commit`:
+"""
+
+# %%
+fruit, tried = new_topic("apples", "figs"), []
+for is_sent in (False, True, True):
+    with Consumer(fruit, bootstrap_servers=broker.bootstrap_servers, group_id=fruit) as consumer:
+        tried.append(consumer.getone().value)
+        if is_sent:
+            consumer.commit()
+print("three runs try:", tried)
+assert tried == [b"apples", b"apples", b"figs"]
+
+# %% [markdown]
+"""
+The second run repeats the record that has failed. So a program that ends has to commit its last
+record, or it gets that record again.
 
 ## Old records are still there
 
@@ -312,9 +367,7 @@ def sell(key_of):
 
     counts, processed = {}, []
     for index, name in enumerate(("ann", "ben", "cat")):
-        with Consumer(
-            bootstrap_servers=broker.bootstrap_servers, auto_offset_reset="earliest"
-        ) as consumer:
+        with Consumer(bootstrap_servers=broker.bootstrap_servers) as consumer:
             consumer.assign([partition := TopicPartition(topic, index)])
             end = consumer.end_offsets([partition])[partition]
             orders = [int(consumer.getone().value) for _ in range(min(end, 50))]
@@ -580,6 +633,7 @@ to verify its checksum.
 ## What to remember
 
 - A committed offset wins over `auto.offset.reset`. To replay, reset the group's offsets.
+- Start at `earliest`, and commit only after processing. Most clients' defaults skip records.
 - Retention deletes whole segments, every few minutes. Deleting records does not reset offsets.
 - A large record has to pass the limits of both the producer and the topic.
 - Spreading a hot key gives up its order.
