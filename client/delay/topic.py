@@ -101,6 +101,10 @@ class DelayTopics:
 
     async def _prepare(self, topic: str, timeout_ms: int) -> DelayTopic:
         network, name = self._network, delay_topic_of(topic)
+        found = (await look_up(network, [topic], timeout_ms))[topic]
+        if found.error_code:  # It was deleted since the last refresh; create it as `send` would.
+            await network.refresh(timeout_ms)
+            await self._side_topics.wait_for(topic, timeout_ms)
         [of_topic] = await configs_of(network, [topic], timeout_ms)
         limit = int(of_topic[MAX_BYTES].value or 0) if MAX_BYTES in of_topic else 0
         tuning = {
