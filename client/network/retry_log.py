@@ -3,12 +3,15 @@
 `retry_warnings` decides what is logged. All running clients of a process that use the same cluster
 share that state, whatever their thread or event loop. They recognize each other by the addresses of
 their bootstrap servers and brokers.
+
+They also share the addresses of the brokers, so that a client can start although its bootstrap
+server has died since the others found the cluster: see `known_brokers`.
 """
 
 import logging
 import threading
 from collections.abc import Callable, Iterable
-from typing import Final
+from typing import Final, TypeAlias
 from weakref import WeakSet
 
 from ...hosting.system.processes import register_at_fork
@@ -18,6 +21,9 @@ from ..options.config import parse_servers
 from .retry_warnings import RETRIED_WITHIN_MS, RetryWarnings, is_unavailability
 
 log = logging.getLogger(__name__)
+
+KnownBrokers: TypeAlias = dict[frozenset[Address], dict[int, Address]]
+"""By bootstrap servers, the addresses of the brokers that the latest metadata has listed."""
 
 
 class _Process:
@@ -29,6 +35,9 @@ class _Process:
     def reset(self) -> None:
         self.lock = threading.RLock()
         self.logs = WeakSet[RetryLog]()
+        self.brokers: KnownBrokers = {}
+        """Replaced with each change. An entry ends with the last client that has its servers."""
+        self.inherited_brokers: KnownBrokers = {}
 
     def find(self, addresses: Iterable[Address]) -> "RetryLog | None":
         """Return the log of a running client of the cluster that has one of these addresses."""
@@ -44,6 +53,7 @@ class RetryLog:
         """`now_ms` returns the loop's time, and `servers` are the bootstrap servers."""
         self._now_ms = now_ms
         self.addresses = dict.fromkeys(servers)
+        self._servers = frozenset(self.addresses)
         self._cluster = ",".join(f"{host}:{port}" for host, port in self.addresses)
         self._warnings = RetryWarnings()
         self._delayed_until_ms = 0
@@ -59,8 +69,21 @@ class RetryLog:
 
     def close(self) -> None:
         """Leave the other clients; the state of a cluster ends with its last one."""
-        with _process().lock:
-            _process().logs.discard(self)
+        process = _process()
+        with process.lock:
+            process.logs.discard(self)
+            used = {each._servers for each in process.logs}
+            process.brokers = {key: each for key, each in process.brokers.items() if key in used}
+
+    def shared_brokers(self) -> dict[int, Address]:
+        """Return the brokers that the clients with the same bootstrap servers know."""
+        return known_brokers().get(self._servers, {})
+
+    def note_brokers(self, brokers: dict[int, Address]) -> None:
+        """Share the brokers of the latest metadata with the clients that start later."""
+        process = _process()
+        with process.lock:
+            process.brokers = process.brokers | {self._servers: brokers}
 
     def note(self, api: str, where: str, error: KafkaError) -> None:
         """Note an error before a request is sent again; `where` names the partition or group."""
@@ -116,6 +139,16 @@ class RetryLog:
         # lower level, and the log would end with a cluster that is down.
         if line is not None:
             log.warning("%s", line)
+
+
+def known_brokers() -> KnownBrokers:
+    """Return the brokers that the clients of this process know, or those of its parent."""
+    return _process().inherited_brokers | _process().brokers
+
+
+def inherit_brokers(brokers: KnownBrokers) -> None:
+    """In the child of a worker: take the worker's `known_brokers`, in place of earlier ones."""
+    _process().inherited_brokers = brokers
 
 
 def is_cluster_lost(servers: str | list[str]) -> bool:

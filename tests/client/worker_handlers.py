@@ -10,6 +10,7 @@ import subprocess
 import time
 
 from minikafka import ConsumerRecord, Pause, ProducerRecord, Reject, Retry, current_attempt
+from minikafka.client.network.retry_log import known_brokers
 from minikafka.client.work.lifespan_state import WATCH, LifespanState
 
 
@@ -179,3 +180,8 @@ def lose_lifespan(_: ConsumerRecord) -> None:
 def return_by_value(record: ConsumerRecord) -> object:
     result = ProducerRecord("invoices", record.value)
     return {b"one": result, b"list": [result], b"other": [record.value]}[record.value]
+
+
+def raise_known_brokers(record: ConsumerRecord) -> None:
+    """Report the brokers at which a client of this process could start."""
+    raise ValueError(sorted(each for known in known_brokers().values() for each in known.values()))
