@@ -446,10 +446,11 @@ class Producer(Client["_Running"]):
         running = self._require_accepting()
         running.network.metadata.use([topic], running.now_ms())
         known = await running.side_topics.wait_for(topic, self._max_block_ms)
-        if partition is not None and not _has_partition(known, partition):
-            await running.network.topic_with(topic, partition, self._max_block_ms)
         key, value = _as_bytes(topic, *self._serialize(key, value))
         waits_in = await running.delay_topics.prepare(topic, self._max_block_ms)
+        known = running.network.metadata.topics.get(topic, known)  # It may be a new topic by now.
+        if partition is not None and not _has_partition(known, partition):
+            await running.network.topic_with(topic, partition, self._max_block_ms)
         try:
             if partition is None:
                 count = len(known.partitions)
