@@ -65,7 +65,7 @@ class Broker(ControlledKafka):
         """`options` are those of `minikafka serve`. Port 0 takes a free one.
 
         `-c listen`, `-c controller.listen` and, without `data_dir`, `-c node.id` replace
-        the defaults of the ports and the id. An option of -c without effect gives a TestKitWarning.
+        the defaults of the ports and the id. An option of -c without effect is a ValueError.
 
         Without `data_dir` the data is in a temporary directory, which `close` removes; records are
         then acknowledged without fsync. The log is in a file beside the data directory, unless
@@ -81,7 +81,7 @@ class Broker(ControlledKafka):
             node_id = own.take_node_id()
         port = port or own.take_port("listen")
         controller_port = controller_port or own.take_port("controller.listen")
-        own.warn_of_ignored()
+        own.require_all_taken()
         self._temporary = None if data_dir else new_directory()
         self._directory = working_directory()
         """The base of relative paths, also after a test has changed the working directory."""

@@ -75,7 +75,7 @@ class Cluster(ControlledKafka):
         if nodes == 1 and not ports:
             port = port or own.take_port("listen")
             controller_port = own.take_port("controller.listen")
-        own.warn_of_ignored()
+        own.require_all_taken()
         self._options = own.others
         self._first_id, self._first_port = node_id, port
         self._data_dir = Path(data_dir).absolute() if data_dir else None

@@ -15,18 +15,11 @@ class TestKitWarning(UserWarning):
 
 
 def warn(message: str) -> None:
-    """Show a TestKitWarning at the line that has called the test kit; never raise it.
-
-    Such a test passed with earlier releases, so a filter such as `-W error` must not fail it.
-    """
-    frames = [frame for frame, _ in traceback.walk_stack(inspect.currentframe())]
+    """Give a TestKitWarning at the line that has called the test kit."""
+    frames = (frame for frame, _ in traceback.walk_stack(inspect.currentframe()))
     modules = (str(frame.f_globals.get("__name__")) for frame in frames)
     depth = next((n for n, name in enumerate(modules) if not name.startswith(f"{__package__}.")), 0)
-    try:
-        warnings.warn(message, TestKitWarning, stacklevel=depth + 1)
-    except TestKitWarning as warning:
-        caller = frames[depth]
-        warnings.showwarning(warning, TestKitWarning, caller.f_code.co_filename, caller.f_lineno)
+    warnings.warn(message, TestKitWarning, stacklevel=depth + 1)
 
 
 @contextmanager

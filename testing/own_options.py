@@ -2,17 +2,16 @@
 
     node.id, listen, controller.listen   a single node takes the id or the port, unless an argument
                                          such as `port` has fixed it
-    data.dir                             ignored, because tests would share their data
+    data.dir                             refused, because tests would share their data
 
 The kit passes these to `minikafka serve` as named options, which take precedence over -c. So it
-reads them here, and warns of those that have no effect.
+reads them here, and refuses those that would have no effect.
 """
 
 from collections.abc import Collection, Sequence
 from typing import Final
 
 from ..transport.addresses import host_and_port
-from .notices import warn
 from .ports import HOST
 
 NAMES: Final = ("node.id", "listen", "controller.listen", "data.dir")
@@ -49,19 +48,17 @@ class OwnOptions:
         return int(self._values.pop("node.id")) if is_valid else 1
 
     def take_port(self, name: str) -> int:
-        """Return the port of the address in this option; 0 if there is no valid one."""
+        """Return the port of the address in this option, or 0; raises ValueError."""
         if (address := self._values.pop(name, None)) is None:
             return 0
-        try:
-            host, port = host_and_port(address, name)
-        except ValueError as error:
-            warn(f"-c {name} is ignored: {error}")
-            return 0
+        host, port = host_and_port(address, f"-c {name}")
         if host not in (HOST, "localhost"):
-            warn(f"the host in -c {name}={address} is ignored: the node listens on {HOST}")
+            raise ValueError(
+                f"-c {name}={address} needs the host {HOST}, on which the node listens"
+            )
         return port
 
-    def warn_of_ignored(self) -> None:
-        """Give a TestKitWarning for each of the kit's options that was not taken."""
+    def require_all_taken(self) -> None:
+        """Raise ValueError for one of the kit's options that would have no effect."""
         for name, value in self._values.items():
-            warn(f"-c {name}={value} is ignored: {_REASONS[name]}")
+            raise ValueError(f"leave out -c {name}={value}: {_REASONS[name]}")

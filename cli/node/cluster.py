@@ -31,7 +31,6 @@ from ...hosting.system.terminal import has_keyboard, shell_join, take_enter
 from ...testing import cluster_server
 from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
 from ...testing.cluster import Cluster
-from ...testing.notices import as_messages
 from ...ui.process import UiProcess
 from ..failure import DONE, FAILED, Failure
 from ..terminal.table import counted
@@ -128,7 +127,7 @@ def cluster(
     if voters == 2:
         click.echo(f"note: {TWO_NODES}", err=True)
     log = NodeLog()
-    with as_messages():
+    try:
         nodes = Cluster(
             *options,
             *([SECURE] if secure else []),
@@ -141,6 +140,8 @@ def cluster(
             has_test_port=ui is not None,
             has_metrics=ui is not None and find_spec("prometheus_client") is not None,
         )
+    except ValueError as error:
+        raise click.UsageError(str(error)) from error
 
     with ExitStack() as stack, ExitStack() as page, reported():
         starts = [] if ui is None else [_prepare_ui(stack, page, nodes, ui, secure)]

@@ -167,8 +167,10 @@ def run(
     redelivered = list(dict.fromkeys(groups)) or ([None] if redeliver else [])
     options = [part for pair in pairs for part in ("-c", pair)] + ([SECURE] if secure else [])
     try:
-        with as_messages():
-            cluster = Cluster(*options, nodes=nodes, node_id=node_id, port=port)
+        cluster = Cluster(*options, nodes=nodes, node_id=node_id, port=port)
+    except ValueError as error:
+        raise click.UsageError(str(error)) from error
+    try:
         with Child() as child, ExitStack() as running:
             with as_messages():
                 running.enter_context(cluster)

@@ -181,12 +181,18 @@ def test_a_topic_that_cannot_be_selected_is_refused(broker, api, topic):
         broker.faults.error(api, "REQUEST_TIMED_OUT", topic=topic)
 
 
-@pytest.mark.parametrize("action", ["always", "error"])
-def test_a_fault_that_hits_only_the_fixture_warns_and_never_fails_the_test(broker, topic, action):
-    with warnings.catch_warnings(record=True) as shown:
-        warnings.simplefilter(action)
-        with broker.faults.error("Produce", "NOT_ENOUGH_REPLICAS", count=1):
-            broker.produce(topic, b"v")
+def test_a_fault_that_hits_only_the_fixture_gives_a_warning_that_obeys_the_filters(broker, topic):
+    with (
+        warnings.catch_warnings(action="error"),
+        pytest.raises(TestKitWarning),
+        broker.faults.error("Produce", "NOT_ENOUGH_REPLICAS", count=1),
+    ):
+        broker.produce(topic, b"v")
+    with (
+        warnings.catch_warnings(record=True, action="always") as shown,
+        broker.faults.error("Produce", "NOT_ENOUGH_REPLICAS", count=1),
+    ):
+        broker.produce(topic, b"v")
     assert [(each.category, each.filename) for each in shown] == [(TestKitWarning, __file__)]
 
 

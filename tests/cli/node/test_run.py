@@ -67,10 +67,10 @@ def test_the_command_does_not_run_if_another_server_has_the_port(minikafka: Comm
     assert port in outcome.err
 
 
-def test_an_ignored_option_gets_one_line(minikafka: Command, tmp_path: Path):
+def test_an_option_without_effect_is_a_usage_error(minikafka: Command, tmp_path: Path):
     outcome = minikafka("run", "--nodes", "2", "-c", f"data.dir={tmp_path}/data", "true")
-    [line] = outcome.err.splitlines()
-    assert (outcome.status, "data.dir" in line, (tmp_path / "data").exists()) == (0, True, False)
+    assert (outcome.status, "data.dir" in outcome.err) == (2, True)
+    assert not (tmp_path / "data").exists()
 
 
 @pytest.mark.parametrize(
