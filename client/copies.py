@@ -61,6 +61,17 @@ class CopyProducer(Producer):
         """Whether an error has ended this producer for good."""
         return self._running is not None and self._running.sender.error is not None
 
+    @property
+    def has_several_brokers(self) -> bool:
+        """Whether the cluster of this started producer can replace a broker that fails."""
+        return len(self._require_running().network.metadata.brokers) > 1
+
+    def wait_longer(self, timeout_ms: int) -> None:
+        """Raise `max_block_ms` and `delivery_timeout_ms` of this started producer."""
+        self._max_block_ms = timeout_ms
+        self._settings = replace(self._settings, delivery_timeout_ms=timeout_ms)
+        self._require_running().accumulator.settings = self._settings
+
     async def abandon(self) -> None:
         """Close at once; the caller still has the records that are not written."""
         await self._stop()
@@ -137,10 +148,11 @@ def without_timestamp(record: ProducerRecord, error: Exception) -> ProducerRecor
     return record._replace(timestamp_ms=NO_TIMESTAMP) if is_refused and has_timestamp else None
 
 
-async def ensure_for(producer: Producer, topic: SideTopic) -> None:
-    """Create a side topic if it is missing, now or when the producer has records for it."""
+async def ensure_for(producer: Producer, topic: SideTopic, timeout_ms: int | None = None) -> None:
+    """Create a side topic or lift its inherited limits, now and whenever it has been deleted."""
     running = producer._require_running()  # pyright: ignore[reportPrivateUsage]
-    await running.side_topics.ensure(topic, running.network.settings.request_timeout_ms)
+    timeout_ms = timeout_ms or running.network.settings.request_timeout_ms
+    await running.side_topics.ensure(topic, timeout_ms)
 
 
 async def _exceeds_requests(record: ProducerRecord) -> bool:

@@ -6,14 +6,10 @@ A repair changes only what is wrong, so only then does it need the permission Al
 import logging
 from collections.abc import Iterable
 
-from ...protocol.api.incremental_alter_configs import IncrementalAlterConfigsResponse
 from ...protocol.errors import KafkaError
 from ..network.network import Network
-from ..network.outcome import raise_first
-from ..network.requests import retry
-from . import configs
-from .configs import ConfigChange, ConfigResource, ConfigSource
-from .side_topics import CONFIG_REFUSED, KEEP_ALL, configs_of, durable_configs, look_up
+from .configs import ConfigResource, ConfigSource
+from .side_topics import CONFIG_REFUSED, KEEP_ALL, configs_of, durable_configs, look_up, set_config
 
 log = logging.getLogger(__name__)
 
@@ -64,16 +60,3 @@ async def make_durable(network: Network, topics: Iterable[str], timeout_ms: int)
                 await set_config(network, ConfigResource.topic(topic), name, value, timeout_ms)
             except KafkaError as error:
                 log.warning("topic %r would be safer with %s=%s: %s", topic, name, value, error)
-
-
-async def set_config(
-    network: Network, resource: ConfigResource, name: str, value: str, timeout_ms: int
-) -> None:
-    """Set one config, and repeat that if the outcome is unknown; raises KafkaError."""
-    request = configs.incremental_alter_request({resource: [ConfigChange(name, value)]}, False)
-
-    async def attempt(left_ms: int) -> None:
-        response = await network.request(request, IncrementalAlterConfigsResponse, left_ms)
-        raise_first(configs.alter_outcomes(response))
-
-    await retry(network, attempt, timeout_ms)

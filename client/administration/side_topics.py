@@ -3,12 +3,14 @@
 Delayed jobs and dead letters wait in side topics, and the resend log is one too. A side topic may
 have the only copy of a job. So it never expires, and is as durable as the most durable of its
 sources. No broker may create it on first use: it would get the default retention and replicas.
+If a reader has caused that nevertheless, the first writer lifts the limits of the retention.
 A topic without sources, such as that of a queue, is as durable as the cluster allows.
 
 Hosted clusters refuse some configs, such as small segments. A topic does without those that are
 only tuning.
 """
 
+import logging
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
@@ -22,6 +24,7 @@ from ...protocol.api.create_topics import (
     CreateTopicsResponse,
 )
 from ...protocol.api.describe_configs import DescribeConfigsResponse
+from ...protocol.api.incremental_alter_configs import IncrementalAlterConfigsResponse
 from ...protocol.api.metadata import MetadataResponseTopic
 from ...protocol.errors import ErrorCode, KafkaError
 from ..lifecycle.tasks import BackgroundTask
@@ -30,8 +33,10 @@ from ..network.network import CONTROLLER, Network
 from ..network.outcome import raise_first, topic_outcome
 from ..network.requests import query_topics, retry
 from . import configs
-from .configs import ConfigEntry, ConfigResource, ConfigSource
+from .configs import ConfigChange, ConfigEntry, ConfigResource, ConfigSource
 from .topics import NewTopic, create_topics
+
+log = logging.getLogger(__name__)
 
 KEEP_ALL: Final = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 MAX_BYTES: Final = "max.message.bytes"
@@ -65,21 +70,46 @@ class SideTopic:
     tuning: Mapping[str, str] = field(default_factory=dict[str, str])
 
 
-async def ensure_topic(network: Network, topic: SideTopic, timeout_ms: int) -> None:
+async def ensure_topic(network: Network, topic: SideTopic, timeout_ms: int) -> bytes | None:
     """Create a topic if it is missing; only then does this need the permission to do so.
 
-    Raises KafkaError. An existing topic stays as it is.
+    Returns the id of an existing topic, which stays as it is. Raises KafkaError.
     """
 
-    async def attempt(left_ms: int) -> None:
-        code = (await look_up(network, [topic.name], left_ms))[topic.name].error_code
-        if code == int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION):
-            await _create(network, topic, left_ms)
-        else:
-            raise_first([topic_outcome(topic.name, code, None)])
+    async def attempt(left_ms: int) -> bytes | None:
+        found = (await look_up(network, [topic.name], left_ms))[topic.name]
+        if found.error_code == int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION):
+            return await _create(network, topic, left_ms)
+        raise_first([topic_outcome(topic.name, found.error_code, None)])
+        return found.topic_id
 
     network.metadata.never_create(topic.name)
-    await retry(network, attempt, timeout_ms)
+    return await retry(network, attempt, timeout_ms)
+
+
+async def lift_inherited_limits(network: Network, topic: SideTopic, timeout_ms: int) -> bool:
+    """Keep the cluster's default retention from deleting the records of an existing topic.
+
+    A limit that was set on the topic stays. Logs a warning if the cluster refuses the change, and
+    returns False if this client may not read the topic's configs. Raises KafkaError.
+    """
+    [present] = await configs_of(network, [topic.name], timeout_ms)
+    for name, value in KEEP_ALL.items():
+        if (entry := present.get(name)) is None or name in topic.configs:
+            continue
+        if entry.value == value or entry.source == ConfigSource.DYNAMIC_TOPIC_CONFIG:
+            continue
+        try:
+            await set_config(network, ConfigResource.topic(topic.name), name, value, timeout_ms)
+        except KafkaError as error:
+            if error.code not in CONFIG_REFUSED | {ErrorCode.TOPIC_AUTHORIZATION_FAILED}:
+                raise
+            log.warning(
+                "topic %r will lose jobs or dead letters, because it has the cluster's %s=%s: "
+                "set %s=%s on it, which this client may not do (%s)",
+                *(topic.name, name, entry.value, name, value, error),
+            )
+    return bool(present)
 
 
 class SideTopics:
@@ -90,15 +120,17 @@ class SideTopics:
         self._network = network
         self._has_records_for = has_records_for
         self._topics: dict[str, SideTopic] = {}
+        self._kept_ids: dict[str, bytes | None] = {}
+        """The ids of the topics whose limits are lifted; None until that of a new one is known."""
         self._awaited: list[str] = []
         self._restoring: BackgroundTask | None = None
 
     async def ensure(self, topic: SideTopic, timeout_ms: int) -> None:
-        """Call `ensure_topic`, now and whenever the producer misses the topic."""
+        """Create a topic or lift its inherited limits, now and whenever it has been deleted."""
         if not self._topics:
             self._network.on_change.append(self._network_changed)
         self._topics[topic.name] = topic
-        await ensure_topic(self._network, topic, timeout_ms)
+        await self._prepare(topic, timeout_ms)
 
     async def wait_for(self, name: str, timeout_ms: int) -> TopicInfo:
         """Call `Network.topic` for a record that is not in the producer's buffer yet."""
@@ -107,6 +139,20 @@ class SideTopics:
             return await self._network.topic(name, timeout_ms)
         finally:
             self._awaited.remove(name)
+
+    async def _prepare(self, topic: SideTopic, timeout_ms: int) -> None:
+        topic_id = await ensure_topic(self._network, topic, timeout_ms)
+        # A topic that was missing is checked too, because a reader may have created it first.
+        if topic_id is None or topic_id != self._kept_ids.get(topic.name):
+            await lift_inherited_limits(self._network, topic, timeout_ms)
+            self._kept_ids[topic.name] = topic_id
+
+    def _replaced(self) -> list[SideTopic]:
+        """Return the topics that have been deleted and created again since they were prepared."""
+        known = self._network.metadata.topics
+        ids = {name: known[name].id for name in self._kept_ids if name in known}
+        self._kept_ids |= {name: ids[name] for name in ids if self._kept_ids[name] is None}
+        return [self._topics[name] for name in ids if ids[name] != self._kept_ids[name]]
 
     def _network_changed(self) -> None:
         if self._restoring is not None and self._restoring.is_running:
@@ -118,15 +164,15 @@ class SideTopics:
             and name in self._topics
             and (name in self._awaited or self._has_records_for(name))
         ]
-        if missing and not self._network.changed.is_closed:
-            self._restoring = self._network.start_task(partial(self._restore, missing))
+        if (topics := missing + self._replaced()) and not self._network.changed.is_closed:
+            self._restoring = self._network.start_task(partial(self._restore, topics))
 
     async def _restore(self, topics: list[SideTopic]) -> None:
         """After a failure, the next refresh of the metadata leads here again."""
         network = self._network
         for topic in topics:
             try:
-                await ensure_topic(network, topic, network.settings.request_timeout_ms)
+                await self._prepare(topic, network.settings.request_timeout_ms)
             except KafkaError as error:
                 network.retry_log.note("CreateTopics", f"topic {topic.name!r}", error)
 
@@ -153,6 +199,19 @@ async def configs_of(network: Network, topics: Iterable[str], timeout_ms: int) -
         return [found[each] for each in resources]
 
     return await retry(network, attempt, timeout_ms) if resources else []
+
+
+async def set_config(
+    network: Network, resource: ConfigResource, name: str, value: str, timeout_ms: int
+) -> None:
+    """Set one config, and repeat that if the outcome is unknown; raises KafkaError."""
+    request = configs.incremental_alter_request({resource: [ConfigChange(name, value)]}, False)
+
+    async def attempt(left_ms: int) -> None:
+        response = await network.request(request, IncrementalAlterConfigsResponse, left_ms)
+        raise_first(configs.alter_outcomes(response))
+
+    await retry(network, attempt, timeout_ms)
 
 
 def room_for(max_job_bytes: int) -> int:

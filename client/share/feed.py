@@ -94,11 +94,6 @@ class ShareFeed(Feed):
         """Accept a record without the cost of a future; `on_result` may be called at once."""
         self._require_running().fetcher.acknowledge(record, ACCEPT, on_result)
 
-    @property
-    def network(self) -> Network:
-        """The consumer's connections; raises ClientNotRunning."""
-        return self._require_running().network
-
     def claim(self, record: ShareRecord) -> None:
         """After `read_everywhere`: try to get the lock of this record back, as a new delivery."""
         self._require_running().fetcher.claim(record)

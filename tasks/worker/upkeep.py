@@ -18,9 +18,9 @@ from typing import Final
 from ...client.admin import AdminClient
 from ...client.administration import share_offsets
 from ...client.administration.configs import ConfigResource, ConfigSource
-from ...client.administration.durability import keep_all, make_durable, set_config
+from ...client.administration.durability import keep_all, make_durable
 from ...client.administration.share_offsets import ShareOffset
-from ...client.administration.side_topics import SideTopic, configs_of, ensure_topic
+from ...client.administration.side_topics import SideTopic, configs_of, ensure_topic, set_config
 from ...client.group.coordinator import Coordinator
 from ...client.network.network import ANY_NODE
 from ...client.work.deleting import see_topic

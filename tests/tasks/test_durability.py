@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from minikafka import ConfigResource, ErrorCode, KafkaError
+from minikafka import ConfigResource, Consumer, ErrorCode, KafkaError, Worker
 from minikafka.client.administration.side_topics import durable_configs
 from minikafka.sync import AdminClient
 from minikafka.tasks import Job, Queue, QueueWorker
@@ -80,3 +80,52 @@ def test_no_delayed_job_enters_a_topic_whose_retention_is_shorter_than_a_step(qu
     ):
         queue.enqueue_many([Job.create("note", run_after=timedelta(days=2))])
     assert raised.value.code is ErrorCode.POLICY_VIOLATION
+
+
+def retention_of(broker, topic):
+    return configs(broker, ConfigResource.topic(topic))["retention.ms"]
+
+
+def test_the_first_job_lifts_an_inherited_limit_also_after_the_topic_is_replaced(
+    queue, shared_broker
+):
+    def is_lifted():
+        queue.enqueue_many([Job.create("note")])
+        return retention_of(shared_broker, queue.names.topic) == "-1"
+
+    shared_broker.create_topic(queue.names.topic)
+    assert is_lifted()
+    with AdminClient(**shared_broker.client_options) as admin:
+        admin.delete_topics([queue.names.topic])
+    shared_broker.create_topic(queue.names.topic, 2)
+    block_until(is_lifted)
+
+
+def test_a_sender_that_may_not_lift_the_limit_says_so_and_sends(queue, shared_broker, caplog):
+    shared_broker.create_topic(queue.names.topic)
+    with shared_broker.faults.error("IncrementalAlterConfigs", "TOPIC_AUTHORIZATION_FAILED"):
+        queue.enqueue_many([Job.create("note")])
+    assert len(shared_broker.records(queue.names.topic)) == 1
+    assert "retention.ms=-1" in caplog.text
+
+
+@pytest.mark.parametrize("share", [True, False])
+@pytest.mark.parametrize(("own", "result"), [({}, "-1"), ({"retention.ms": "9000"}, "9000")])
+async def test_a_worker_lifts_only_an_inherited_limit_of_its_dead_letters(
+    name, queues, shared_broker, share, own, result
+):
+    queue = Queue(name, share=share)
+    shared_broker.create_topic(queue.names.dead_letter_topic, configs=own)
+    async with QueueWorker(queue):
+        assert retention_of(shared_broker, queue.names.dead_letter_topic) == result
+
+
+@pytest.mark.parametrize("api", ["DescribeConfigs", "IncrementalAlterConfigs"])
+async def test_a_worker_that_cannot_lift_the_limit_says_so_at_its_start(
+    name, shared_broker, caplog, api
+):
+    shared_broker.create_topic(letters := f"{name}.dead")
+    consumer = Consumer(name, group_id=name, **shared_broker.client_options)
+    with shared_broker.faults.error(api, "TOPIC_AUTHORIZATION_FAILED"):
+        async with Worker(consumer, print, dead_letter_topic=letters):
+            assert [each for each in caplog.messages if letters in each and "retention" in each]

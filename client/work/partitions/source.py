@@ -131,6 +131,8 @@ class PartitionSource:
         await self._consumer.start()
         if self._distrusts_outages:
             self.feed.on_outage(self._read_again)
+        if self.dispatcher.letters is not None:
+            await self.dispatcher.letters.keep_letters()
 
     async def close(self) -> None:
         """Close the commits and the consumer, even if one of them fails."""

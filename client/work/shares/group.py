@@ -23,9 +23,8 @@ from ....transport.errors import UnsupportedByCluster
 from ...admin import AdminClient
 from ...administration import configs
 from ...administration.configs import ConfigChange, ConfigEntry, ConfigResource
-from ...administration.durability import set_config
 from ...administration.permissions import if_allowed, is_denial
-from ...administration.side_topics import ensure_topic
+from ...administration.side_topics import ensure_topic, set_config
 from ...feed import Feed
 from ...network import requests
 from ...network.network import Network

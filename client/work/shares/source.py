@@ -179,6 +179,7 @@ class ShareSource:
             self._dead_letter_topic,
             self._settings.isolation_level,
         )
+        await letters.keep_letters()
 
     async def _prepare_again(self) -> None:
         await self._prepare()

@@ -62,7 +62,7 @@ def acl(minikafka: Command, with_authorizer: Broker, monkeypatch: pytest.MonkeyP
                 "group g": "read",
                 f"topic {PREFIX}t": "delete describe-configs read write",
                 f"group {PREFIX}t": "read",
-                "topic d": "create write",
+                "topic d": "alter-configs create write",
             },
         ),
         ("--operation ALTER --operation all --cluster", {"cluster kafka-cluster": "all alter"}),
