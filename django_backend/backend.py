@@ -8,7 +8,7 @@ from typing import Any, Final
 from django.apps import apps
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
-from django.db import DEFAULT_DB_ALIAS
+from django.db import DEFAULT_DB_ALIAS, connections
 
 from ..client.options.security_options import SecurityOptions
 from ..tasks.hooks import Hook
@@ -19,7 +19,12 @@ from .queue import DjangoQueue, own_limits
 from .task_modules import note_definition
 
 APP: Final = "minikafka.django_backend"
-_FOR_EVENTS: Final = {"bootstrap_servers", "send_in_tests", *SecurityOptions.__optional_keys__}
+_FOR_EVENTS: Final = {
+    "bootstrap_servers",
+    "independent_databases",
+    "send_in_tests",
+    *SecurityOptions.__optional_keys__,
+}
 
 _queues: Final[dict[tuple[str, str], tuple[dict[str, Any], DjangoQueue]]] = {}
 """Options and queue, by alias and name. Django makes a backend for each thread or request."""
@@ -50,11 +55,12 @@ class KafkaBackend(BaseTaskBackend):
 
     OPTIONS has the keyword arguments of `minikafka.tasks.Queue`, and:
 
-    database        the alias of the database with the outbox; "default" by default
-    imports         further modules with tasks, which workers import
-    lifespan        as for `Queue`, or the dotted path of that function
-    queues          for the name of a queue, options that differ
-    send_in_tests   whether Django's tests may send jobs to a cluster that is not the test kit's
+    database                the alias of the database with the outbox; "default" by default
+    independent_databases   other databases during whose transactions jobs may be enqueued
+    imports                 further modules with tasks, which workers import
+    lifespan                as for `Queue`, or the dotted path of that function
+    queues                  for the name of a queue, options that differ
+    send_in_tests           whether Django's tests may send jobs to a real cluster
     """
 
     queues: set[str]
@@ -110,8 +116,9 @@ class KafkaBackend(BaseTaskBackend):
     ) -> "base.TaskResult[Any]":
         """Store a job in the current transaction. A cluster that is down causes no error.
 
-        Raises TypeError for arguments that do not fit the function or are not JSON, and ValueError
-        if they exceed 1 MB.
+        Raises TypeError for arguments that do not fit the function or would not arrive equal,
+        ValueError if they exceed 1 MB, and TransactionManagementError during a transaction of
+        another database.
         """
         self.validate_task(task)
         return self.queue(task.queue_name).submit(task, args, kwargs)
@@ -122,9 +129,17 @@ class KafkaBackend(BaseTaskBackend):
         if not apps.is_installed(APP):
             text = f"add {APP!r} to INSTALLED_APPS, and run `manage.py migrate`"
             found.append(checks.Error(text, id="minikafka.E001"))
-        for name in sorted({*self.queues, *self.options.get("queues", ())}):
+        names = {*self.queues, *self.options.get("queues", ())}
+        databases: list[DjangoDatabase] = []
+        for name in sorted(names if self.queues else {base.DEFAULT_TASK_QUEUE_NAME, *names}):
             try:
-                self.queue(name)
+                databases.append(self.queue(name).database)
             except ImproperlyConfigured as error:
                 found.append(checks.Error(str(error), id="minikafka.E002"))
-        return found
+        texts = {
+            f"DATABASES[{alias!r}] has ATOMIC_REQUESTS, so no view can enqueue a job: {conflict}"
+            for alias, settings in connections.settings.items()
+            for each in databases
+            if settings.get("ATOMIC_REQUESTS") and (conflict := each.conflict_with(alias))
+        }
+        return found + [checks.Error(text, id="minikafka.E003") for text in sorted(texts)]

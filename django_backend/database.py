@@ -1,11 +1,10 @@
 """Reaches the outbox through Django's connections, for the insert and for the relay."""
 
-import logging
 import re
-from collections.abc import Callable, Mapping
-from functools import cache, partial
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from typing import Any, Final, TypeVar
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from django.apps import apps
 from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections, transaction
@@ -13,8 +12,6 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 
 from ..tasks.outbox.connection_thread import current_connection_thread
 from ..tasks.outbox.database import MYSQL, TABLE, Database, Execute, Result, first_value
-
-log = logging.getLogger("minikafka.tasks")
 
 _PARAMETER: Final = re.compile(r"(?<=[ (]):(\w+)")
 
@@ -28,11 +25,22 @@ class DjangoDatabase(Database):
     """The rows of one backend."""
 
     table = TABLE
+    how_to_commit = (
+        "enqueue them in `captureOnCommitCallbacks(execute=True)`, or use "
+        "`django_db(transaction=True)`"
+    )
 
-    def __init__(self, backend: str, alias: str) -> None:
-        """The arguments are aliases in the settings TASKS and DATABASES; raises ValueError."""
-        if alias not in connections:
-            raise ValueError(f"the setting DATABASES has no {alias!r}")
+    def __init__(self, backend: str, alias: str, independent: Collection[str] = ()) -> None:
+        """The arguments are aliases in the settings TASKS and DATABASES.
+
+        Jobs and events do not depend on the transactions of the databases in `independent`.
+        Raises TypeError and ValueError.
+        """
+        if isinstance(independent, str):
+            raise TypeError(f"independent_databases must be a list, such as {[independent]}")
+        for each in alias, *independent:
+            if each not in connections:
+                raise ValueError(f"the setting DATABASES has no {each!r}")
         option = "" if alias == DEFAULT_DB_ALIAS else f" --database {alias}"
         self.how_to_create = f"run `manage.py migrate{option}`"
         self.backend = backend
@@ -40,11 +48,33 @@ class DjangoDatabase(Database):
         self.vendor = connections[alias].vendor
         self._alias = alias
         self._database_name: object = None
-        self._waiting_in_test = WeakSet[Callable[[], None]]()
-        """The commit hooks in a TestCase that have not run. A rollback frees them."""
+        self._allowed = {alias, *independent}
+        self._waiting_in_test = WeakKeyDictionary[Callable[[], None], tuple[Any, int]]()
+        """The commit hooks in a TestCase that have not run. A rollback frees them.
+
+        Each has its connection, and how many blocks of the TestCase were open.
+        """
+
+    def conflict_with(self, other: str) -> str | None:
+        """Return why no row may be added during a transaction of a database; None if it may."""
+        if other in self._allowed:
+            return None
+        return (
+            f"a rollback in the database {other!r} would not remove jobs and events, because "
+            f"their outbox is in {self._alias!r}. Use a backend with the option database="
+            f"{other!r}, or transaction.on_commit(..., using={other!r}). If they do not depend on "
+            f"that database, add {other!r} to the option independent_databases of "
+            f"TASKS[{self.backend!r}]"
+        )
 
     def add(self, row: Mapping[str, Any]) -> int:
-        """Insert a row in the current transaction, and return its key."""
+        """Insert a row in the current transaction, and return its key.
+
+        Raises TransactionManagementError during a transaction of another database.
+        """
+        for other in connections.all(initialized_only=True):
+            if _is_in_transaction(other) and (conflict := self.conflict_with(other.alias)):
+                raise transaction.TransactionManagementError(conflict)
         connection = self._connection()
         try:
             connection.validate_no_broken_transaction()
@@ -56,27 +86,28 @@ class DjangoDatabase(Database):
             if remedy := self.remedy_for(error):
                 raise type(error)(remedy) from error
             raise
-        if not _is_in_transaction(connection):
-            for other in filter(_is_in_transaction, connections.all(initialized_only=True)):
-                _warn_of_other_transaction(other.alias, self._alias)
         return key
 
     def after_commit(self, function: Callable[[], None]) -> None:
         """Use Django's commit hook; a transaction without `atomic` has none."""
         connection = self._connection()
-        if any(getattr(each, "_from_testcase", False) for each in connection.atomic_blocks):
-            self._waiting_in_test.add(function)
+        if count := _test_block_count(connection):
+            self._waiting_in_test[function] = connection, count
             connection.on_commit(partial(self._run_in_test, function))
         elif connection.in_atomic_block or connection.get_autocommit():
             connection.on_commit(function)
 
-    def has_jobs_that_never_commit(self) -> bool:
-        """Look at the commit hooks, because a query would count in `assertNumQueries`."""
-        return bool(self._waiting_in_test)
+    def has_rows_that_never_commit(self, topic: str) -> bool:
+        """Look at the commit hooks, because a query would count in `assertNumQueries`.
+
+        The jobs from `setUpTestData`, in an outer block, are not those of the test.
+        """
+        waiting = list(self._waiting_in_test.values())
+        return any(_test_block_count(connection) == count for connection, count in waiting)
 
     def _run_in_test(self, function: Callable[[], None]) -> None:
         """Run a commit hook for `captureOnCommitCallbacks`."""
-        self._waiting_in_test.discard(function)
+        self._waiting_in_test.pop(function, None)
         function()
 
     def is_in_test_case(self) -> bool:
@@ -165,19 +196,14 @@ class DjangoDatabase(Database):
 
 def _is_in_transaction(connection: BaseDatabaseWrapper) -> bool:
     """Return whether a rollback is possible; unlike `get_autocommit`, this opens no connection."""
-    is_manual = connection.connection is not None and not connection.autocommit
-    return connection.in_atomic_block or is_manual
+    if connection.in_atomic_block:
+        return len(connection.atomic_blocks) > _test_block_count(connection)
+    return connection.connection is not None and not connection.autocommit
 
 
-@cache
-def _warn_of_other_transaction(other: str, own: str) -> None:
-    """Log once for each pair of databases."""
-    log.warning(
-        "a job or event was stored during a transaction of the database %r, but its outbox is in "
-        "%r, so a rollback will not remove it: use a backend with the option database=%r, or "
-        "transaction.on_commit(..., using=%r)",
-        *(other, own, other, other),
-    )
+def _test_block_count(connection: BaseDatabaseWrapper) -> int:
+    """Return how many of the open `atomic` blocks belong to a TestCase."""
+    return sum(getattr(each, "_from_testcase", False) for each in connection.atomic_blocks)
 
 
 def _execute(cursor: Any, statement: str, /, **values: object) -> Result:

@@ -29,7 +29,8 @@ def publish(
     is the alias in the setting TASKS whose database, cluster and workers it uses.
 
     Raises TypeError unless key, value and the values of headers are bytes or None; ValueError for
-    an invalid topic name, a header `id`, or more than 1 MB; and ImproperlyConfigured.
+    an invalid topic name, a header `id`, or more than 1 MB; TransactionManagementError during a
+    transaction of another database; and ImproperlyConfigured.
     """
     if not isinstance(found := task_backends[backend], KafkaBackend):
         raise ImproperlyConfigured(

@@ -71,6 +71,7 @@ class DjangoQueue(Queue):
         database: str = DEFAULT_DB_ALIAS,
         *,
         imports: Sequence[str] = (),
+        independent_databases: Sequence[str] = (),
         lifespan: Lifespan | str | None = None,
         send_in_tests: bool = False,
         **options: Any,
@@ -79,13 +80,13 @@ class DjangoQueue(Queue):
         lifespan = _by_path(lifespan) if isinstance(lifespan, str) else lifespan
         super().__init__(name, lifespan=lifespan, outbox=None, **options)
         del DECLARED[id(self)]  # The current settings decide which queue a name stands for.
-        self.database = DjangoDatabase(backend.alias, database)
+        self.database = DjangoDatabase(backend.alias, database, independent_databases)
         if isinstance(imports, str):
             raise TypeError(f"imports must be a list of modules, such as {[imports]}")
         self.imports = list(imports)
         self._backend = backend
         self._send_in_tests = send_in_tests
-        self.relay = self._relay = Relay(name, self.database, self._sender, self.may_send)
+        self.relay = self._relay = Relay(name, self.database, self._relay_sender, self.may_send)
 
     def task_for(self, task: "base.Task[..., Any]") -> Task[..., Any]:
         """Return the task that makes the jobs for one of Django; raises ValueError."""

@@ -14,6 +14,7 @@ It is built on `Producer` and `Worker`; docs/tasks.md is its guide.
 queue       Queue, which applications declare
 task        Task, which makes jobs
 functions   inspects the function of a task
+definitions refuses a second function for a name
 calling     calls that function, and recognizes a job for another version of it
 job         one call of a task, and its envelope
 arguments   what JSON can carry

@@ -1,47 +1,37 @@
-"""Checks that JSON carries an argument to its task unchanged, except that tuples become lists."""
+"""Checks that JSON carries an equal argument to its task, except that tuples become lists."""
 
-import inspect
 import math
-import traceback
-import warnings
+import re
 from collections.abc import Sequence
-from itertools import takewhile
+from operator import eq
 from typing import Final, cast
-
-from ..client.work.failure_report import is_machinery
 
 MAX_DEPTH: Final = 64
 MAX_INTEGER_BITS: Final = 14_000
 """The largest integer argument, since Python does not convert more than 4,300 digits to text."""
 
 _PLAIN: Final = frozenset({type(None), bool, str, int, float, dict, list, tuple})
+_SURROGATE_PAIR: Final = re.compile("[\ud800-\udbff][\udc00-\udfff]")
 
 
 def check_argument(task: str, name: str, value: object) -> None:
-    """Raise TypeError if JSON refuses a value, and warn if a part of it would lose its type."""
-    changed: list[type] = []
-    if (problem := _why_not_json(value, MAX_DEPTH, changed)) is not None:
+    """Raise TypeError unless a value is JSON, and arrives equal."""
+    if (problem := _why_not_json(value, MAX_DEPTH)) is not None:
         raise TypeError(f"{task}(): argument {name}{problem}")
-    if changed:
-        kind = changed[0]
-        plain = next((each for each in (str, int, float, dict) if issubclass(kind, each)), list)
-        frames = (frame for frame, _ in traceback.walk_stack(inspect.currentframe()))
-        warnings.warn(
-            f"{task}(): argument {name} has a value of type {kind.__name__}, which the task gets "
-            f"as a plain {plain.__name__}: convert it before you enqueue the job",
-            stacklevel=len([*takewhile(is_machinery, frames)]) + 1,
+
+
+def _why_not_json(value: object, depth: int) -> str | None:
+    """Return where and why JSON cannot carry `value`, as the end of a message; None if it can."""
+    if type(value) not in _PLAIN and (plain := _plain(value)) is not None and not eq(value, plain):
+        return (
+            f" is of type {type(value).__name__}, and would arrive as a {type(plain).__name__} "
+            "that is not equal to it: convert it before you enqueue the job"
         )
-
-
-def _why_not_json(value: object, depth: int, changed: list[type]) -> str | None:
-    """Return where and why `value` is not valid JSON, as the end of a message; None if it is.
-
-    The types that JSON would change, such as subclasses of str, are appended to `changed`.
-    """
-    if type(value) not in _PLAIN:
-        changed.append(type(value))
-    if value is None or isinstance(value, str):
+    if value is None:
         return None
+    if isinstance(value, str):
+        is_whole = value.isascii() or not _SURROGATE_PAIR.search(value)
+        return None if is_whole else " has a surrogate pair, which JSON would join to one character"
     if isinstance(value, int):
         return None if value.bit_length() <= MAX_INTEGER_BITS else " has too many digits"
     if isinstance(value, float):
@@ -51,8 +41,8 @@ def _why_not_json(value: object, depth: int, changed: list[type]) -> str | None:
         for key, _ in parts:
             if not isinstance(key, str):
                 return f" has the key {key!r}, but the keys of JSON are strings"
-            if type(key) is not str:
-                changed.append(type(key))
+            if (problem := _why_not_json(key, 0)) is not None:
+                return f" has a key that{problem}"
     elif isinstance(value, list | tuple):
         parts = enumerate(cast("Sequence[object]", value))
     else:
@@ -60,6 +50,20 @@ def _why_not_json(value: object, depth: int, changed: list[type]) -> str | None:
     if not depth:
         return f" is nested more than {MAX_DEPTH} times, or contains itself"
     for key, part in parts:
-        if (problem := _why_not_json(part, depth - 1, changed)) is not None:
+        if (problem := _why_not_json(part, depth - 1)) is not None:
             return f"[{key!r}]{problem}" if depth > MAX_DEPTH - 4 else problem
     return None
+
+
+def _plain(value: object) -> object:
+    """Return what JSON makes of the outer level of a subclass of its types; None for others."""
+    if isinstance(value, dict):
+        return dict(cast("dict[object, object]", value).items())
+    if isinstance(value, list | tuple):
+        parts = cast("Sequence[object]", value)
+        return list(parts) if isinstance(value, list) else tuple(parts)
+    if isinstance(value, float):
+        return float.__float__(value) if math.isfinite(value) else None
+    if isinstance(value, int):
+        return int.__int__(value)
+    return str.__str__(value) if isinstance(value, str) else None

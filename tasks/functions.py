@@ -1,12 +1,12 @@
-"""Inspects the function of a task: its name, its parameters, and where it was defined."""
+"""Inspects the function of a task: its name, its parameters, and its code."""
 
 import inspect
 import logging
-import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from traceback import walk_tb
+from types import CodeType
 from typing import Any, Final, cast
 
 from ..client.options.signatures import signature_of
@@ -107,31 +107,9 @@ def module_of(function: object) -> str:
     return inspect.getmodulename(getattr(module, "__file__", "")) or name
 
 
-def have_same_source(first: Any, second: Any) -> bool:
-    """Return whether two functions have the same name in the same file, as after a reload."""
-    return _source_of(first) == _source_of(second)
-
-
-def are_siblings(first: Any, second: Any) -> bool:
-    """Return whether two functions with the same name and file may behave differently.
-
-    That is so if one `def` made both from different values, as in a factory or a loop, or if the
-    file defines the name twice. It is not so if their module was only imported again.
-    """
-    one, other = _code_of(first), _code_of(second)
-    if one is not other:
-        return one.co_firstlineno != other.co_firstlineno
-    captured = ("__closure__", "__defaults__", "__kwdefaults__", "__self__")
-    return any(getattr(first, each, None) is not getattr(second, each, None) for each in captured)
-
-
-def _source_of(function: Any) -> object:
-    code = _code_of(function)
-    return id(function) if code is None else (os.path.abspath(code.co_filename), code.co_qualname)
-
-
-def _code_of(function: Any) -> Any:
-    return getattr(inspect.unwrap(function), "__code__", None)
+def code_of(function: object) -> CodeType | None:
+    """Return the code that finally runs; a function in C has none."""
+    return getattr(_innermost(function), "__code__", None)
 
 
 def _innermost(function: Any) -> Any:

@@ -13,7 +13,8 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from .cluster import now_s
-from .functions import Parameters, have_same_source, require_runnable
+from .definitions import Definitions
+from .functions import Parameters, require_runnable
 from .job import InvalidJob, Job, changed
 
 if TYPE_CHECKING:
@@ -43,14 +44,16 @@ def require_hook(function: Any) -> None:
         raise TypeError(f"{usage}: {error}") from None
 
 
-def add_hook(hooks: MutableMapping[str, Hook], task: str, function: H) -> H:
+def add_hook(
+    hooks: MutableMapping[str, Hook], definitions: Definitions, task: str, function: H
+) -> H:
     """Register `function` to be called for the dead letters of `task`, and return it.
 
     Raises TypeError if it does not take (job, error), and ValueError if the task has another hook.
     """
     require_hook(function)
-    earlier = hooks.get(hook_name(task), function)
-    if not have_same_source(earlier, function):
+    earlier = hooks.get(hook_name(task))
+    if not definitions.claim(("hook", task), function, earlier):
         owner = "the queue" if task == ANY_TASK else f"task {task!r}"
         raise ValueError(f"{owner} already has the hook {earlier!r}: let one hook do both things")
     hooks[hook_name(task)] = function

@@ -22,6 +22,7 @@ from typing import (
 from zoneinfo import ZoneInfo
 
 from ..client.work.delayed_retries import Limits
+from .definitions import Definitions
 from .functions import Parameters, module_of, name_of, require_runnable
 from .hooks import H, add_hook
 from .job import Job
@@ -46,6 +47,7 @@ class _Owner(Protocol):
 
     name: str
     schedules: dict[str, Schedule]
+    definitions: Definitions
     started_workers: int
     on_dead_hooks: Any  # A protocol cannot describe a cached property.
     outbox: SessionOutbox | None
@@ -64,8 +66,7 @@ class Task(Generic[P, R]):
         """Use `Queue.task` instead."""
         require_runnable(function)
         functools.update_wrapper(self, function, updated=())
-        self._name = [name_of(function, name)]
-        """The task's name, in a list so that a rename also applies to the copies from `using`."""
+        self._name = name_of(function, name)
         self.queue: Any = queue
         self.func = function
         self.limits = limits
@@ -105,12 +106,7 @@ class Task(Generic[P, R]):
     @property
     def name(self) -> str:
         """The name by which jobs refer to this task."""
-        return self._name[0]
-
-    @name.setter
-    def name(self, name: str) -> None:
-        """Change the name; the queue does so if a later task takes it."""
-        self._name[0] = name
+        return self._name
 
     def import_path(self) -> str | None:
         """Return MODULE:NAME if importing the function's name yields this task; otherwise None."""
@@ -119,7 +115,8 @@ class Task(Generic[P, R]):
             found = pkgutil.resolve_name(path)
         except (AttributeError, ImportError, ValueError):
             return None
-        return path if getattr(found, "_name", None) is self._name else None
+        # The copies from `using` share their parameters with the original.
+        return path if getattr(found, "_parameters", None) is self._parameters else None
 
     def using(
         self,
@@ -151,9 +148,8 @@ class Task(Generic[P, R]):
     def job(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
         """Return a job that is not sent, for `Queue.enqueue_many` or an outbox.
 
-        Raises TypeError for arguments that do not fit the function or are not JSON, and ValueError
-        if they exceed 1 MB or `run_after` is invalid. Warns of an argument that would lose its
-        type, such as a StrEnum.
+        Raises TypeError for arguments that do not fit the function or would not arrive equal, and
+        ValueError if they exceed 1 MB or `run_after` is invalid.
         """
         if self._transaction is not None:
             raise ValueError(
@@ -207,7 +203,7 @@ class Task(Generic[P, R]):
         call is a job itself, and is retried if it fails.
         Raises TypeError for other parameters, and ValueError if the task has another hook.
         """
-        return add_hook(self._owner.on_dead_hooks, self.name, hook)
+        return add_hook(self._owner.on_dead_hooks, self._owner.definitions, self.name, hook)
 
     def schedule(
         self,
@@ -240,7 +236,9 @@ class Task(Generic[P, R]):
             raise TypeError("a schedule sets the time of its jobs: leave out run_after")
         model = copy.deepcopy(checked)  # The caller may change its arguments later.
         new = Schedule(self.name if name is None else name, timing, model)
-        if not self._owner.schedules.get(new.name, new).is_like(new):
+        definitions, key = self._owner.definitions, ("schedule", new.name)
+        is_free = self._owner.schedules.get(new.name, new).is_like(new)
+        if not (is_free or definitions.is_repeated(key, self.func)):
             raise ValueError(
                 f"{self.queue!r} already has a schedule {new.name!r}: give one of them another "
                 "name, with schedule(name=...)"
@@ -251,6 +249,7 @@ class Task(Generic[P, R]):
                 "started: declare it in a module that the worker imports at its start",
                 *(new.name, self.queue),
             )
+        definitions.claim(key, self.func, None)
         self._owner.schedules[new.name] = new
 
 

@@ -25,6 +25,18 @@ from .notices import warn
 MAX_ROWS: Final = 100_000
 
 
+def require_committed_jobs(queue: Queue) -> None:
+    """Raise RuntimeError if the kit would miss jobs, because the test never commits them."""
+    if queue.relay is not None:
+        _require_committed(queue.relay.database, queue.names.topic, f"jobs of {queue!r}")
+
+
+def require_committed_events(cluster: QueueCluster, topic: str) -> None:
+    """Raise RuntimeError if the kit would miss events, because the test never commits them."""
+    for service in list(PUBLISHERS.get(cluster, ())):
+        _require_committed(service.database, topic, f"events for topic {topic!r}")
+
+
 def send_events(cluster: QueueCluster) -> None:
     """Send the committed events of the outboxes in which a cluster's test has published."""
     for service in list(PUBLISHERS.get(cluster, ())):
@@ -78,6 +90,13 @@ def warn_of_unsent(counts: Mapping[str, int]) -> None:
                 f"the outbox still has {count} of the jobs of queue {name!r}, which a real worker "
                 "would send: enqueue them inside the `Queues` block, and end faults before the run"
             )
+
+
+def _require_committed(database: Database, topic: str, rows: str) -> None:
+    if database.has_rows_that_never_commit(topic):
+        raise RuntimeError(
+            f"{rows} wait in the test's transaction, which never commits: {database.how_to_commit}"
+        )
 
 
 def _count(relay: Relay, cluster: QueueCluster) -> int:

@@ -84,6 +84,8 @@ class Database(ABC):
     table: str
     how_to_create: str
     """The remedy if the table is missing."""
+    how_to_commit: str
+    """The remedy for a test whose transaction never commits."""
     backend: str | None = None
     schema: str | None = None
     """None until a connection has found the table, and in databases without schemas."""
@@ -202,8 +204,8 @@ class Database(ABC):
         """Return whether a test runs in a transaction that other threads cannot see into."""
         return False
 
-    def has_jobs_that_never_commit(self) -> bool:
-        """Return whether jobs wait for the commit of a transaction that a test will roll back."""
+    def has_rows_that_never_commit(self, topic: str) -> bool:
+        """Return whether rows for a topic wait in a transaction that a test will roll back."""
         return False
 
     def release(self) -> None:

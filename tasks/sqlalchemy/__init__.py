@@ -8,10 +8,11 @@
 
 docs/fastapi.md is its guide. It needs the extra `sqlalchemy`.
 
-outbox    the table, and how jobs and events get into it
-sessions  finds the caller's connection, and refuses one whose rows no relay would see
-database  runs the relay's transactions, in a second pool
-sqlite    guards against the traps of SQLite
+outbox       the table, and how jobs and events get into it
+sessions     finds the caller's connection, and refuses one whose rows no relay would see
+database     runs the relay's transactions, in a second pool
+sqlite       guards against the traps of SQLite
+uncommitted  finds the rows that a test's outer transaction keeps from the test kit
 """
 
 from importlib import import_module

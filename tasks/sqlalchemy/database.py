@@ -35,6 +35,7 @@ from ..outbox.database import (
     is_denied,
 )
 from . import sqlite
+from .uncommitted import Uncommitted
 
 T = TypeVar("T")
 
@@ -49,6 +50,7 @@ class AlchemyDatabase(Database):
     """Runs SQL on an outbox table through SQLAlchemy, outside the application's pool."""
 
     how_to_create = "create it with `metadata.create_all` or a migration of Alembic"
+    how_to_commit = "bind the test's sessions to the engine, and empty the tables after each test"
 
     def __init__(self, engine: sa.Engine, table: sa.Table) -> None:
         """Prepare to run SQL on an outbox table; nothing connects before the first use."""
@@ -62,10 +64,15 @@ class AlchemyDatabase(Database):
         self.shares_connections = self._has_creator and isinstance(engine.pool, sa.NullPool)
         """Whether the outbox's sender may get connections that the application has used."""
         self._may_have_one_connection = self._has_creator and not self.shares_connections
+        self.uncommitted = Uncommitted()
         self._needs_listeners = False
         self._engine = engine
         self._engines: dict[tuple[int, int], sa.Engine] = {}
         """The engines by process and thread. A forked child does not use those of its parent."""
+
+    def has_rows_that_never_commit(self, topic: str) -> bool:
+        """Return whether a session has committed such rows only into an outer transaction."""
+        return self.uncommitted.has_rows_for(topic)
 
     def check_creator(self) -> None:
         """Raise ValueError if the engine's `creator` always returns the same connection.

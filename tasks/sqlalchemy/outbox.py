@@ -19,6 +19,7 @@ from ...client.options.config import parse_servers, suggest_keywords
 from ...client.options.security_options import SecurityOptions
 from ...client.producer import Headers
 from ..cluster import ClusterFinder, Overrides, QueueCluster
+from ..formats.names import QueueNames
 from ..job import MAX_ENVELOPE_BYTES, Job
 from ..outbox.courier import MAX_WAITING, Courier
 from ..outbox.database import SQLITE, TABLE
@@ -28,7 +29,7 @@ from ..outbox.session_outbox import Destination
 from ..outbox.store import Entry
 from . import sqlite
 from .database import AlchemyDatabase
-from .sessions import Sessions, async_session, flush
+from .sessions import Sessions, async_session, flush, unscoped
 
 if TYPE_CHECKING:  # The module needs greenlet, which an application without asyncio may lack.
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession
@@ -90,7 +91,12 @@ class Outbox:
             return
         connection = self._sessions.connection_of(session, "enqueue")
         result = self._insert_rows(connection, rows)
-        if len(rows) == 1 and Overrides.for_all is None:  # The test kit relays in its own thread.
+        if Overrides.for_all is not None:  # The test kit relays in its own thread.
+            for queue in {row["queue"] for row in rows}:
+                self._database.uncommitted.note(
+                    unscoped(session), connection, QueueNames(queue).topic
+                )
+        elif len(rows) == 1:
             [row], [key] = rows, cast("tuple[int]", result.inserted_primary_key)
             self._send_afterwards(connection, row["queue"], Entry(key, len(row["envelope"])))
 
@@ -123,6 +129,8 @@ class Outbox:
         connection = self._sessions.connection_of(session, "publish")
         flush(session)
         self._insert_rows(connection, [new.row()])
+        if Overrides.for_all is not None:
+            self._database.uncommitted.note(unscoped(session), connection, topic)
         return new.id
 
     async def apublish(

@@ -38,7 +38,7 @@ class Sessions:
         Raises TypeError for an async session, and ValueError if it uses another database than the
         outbox. `call` is the caller's name, for messages.
         """
-        if isinstance(session := _unscoped(session), Session):
+        if isinstance(session := unscoped(session), Session):
             session = session.connection(bind_arguments={"bind": self._bind_of(session)})
         if not isinstance(session, sa.Connection):
             raise TypeError(
@@ -104,7 +104,7 @@ class Sessions:
 
 def async_session(session: Any, call: str) -> Any:
     """Return the AsyncSession or AsyncConnection behind `session`; raises TypeError otherwise."""
-    actual = _unscoped(session)
+    actual = unscoped(session)
     if not hasattr(actual, "run_sync"):
         raise TypeError(
             f"a{call} needs an AsyncSession or AsyncConnection, not {type(actual).__name__}: "
@@ -118,12 +118,13 @@ def flush(session: Any) -> None:
 
     The ids determine the order in which events are sent.
     """
-    actual = _unscoped(session)
+    actual = unscoped(session)
     if not getattr(actual, "_flushing", True):  # A listener of the flush may publish too.
         actual.flush()
 
 
-def _unscoped(session: Any) -> Any:
+def unscoped(session: Any) -> Any:
+    """Return the current session of a scoped one, and any other as it is."""
     return session() if hasattr(session, "session_factory") else session
 
 

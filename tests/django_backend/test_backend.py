@@ -8,7 +8,6 @@ import threading
 import uuid
 from contextlib import ExitStack, closing
 from datetime import datetime, timedelta
-from functools import partial
 from pathlib import Path
 from unittest import mock
 
@@ -28,7 +27,6 @@ from minikafka.client.work.lifespan_state import WATCH, LifespanState
 from minikafka.client.work.real_time import monotonic_s
 from minikafka.django_backend import outbox
 from minikafka.django_backend.backend import TASK_HOOKS, KafkaBackend
-from minikafka.django_backend.database import _warn_of_other_transaction
 from minikafka.django_backend.framework import base, signals, task_backends
 from minikafka.django_backend.hooks import on_dead
 from minikafka.django_backend.models import OutboxJob
@@ -149,49 +147,34 @@ def test_only_committed_jobs_are_sent(database, queues, queue, here, rows):
     assert not rows.exists()
 
 
-def test_a_run_warns_only_of_jobs_whose_transaction_never_commits(queues, queue, here, recwarn):
-    run = partial(run_and_warnings, queues, queue, recwarn)
-    atomics = TestCase._enter_atomics()  # as `django_db` does
-    try:
+@pytest.mark.parametrize("method", ["enqueued", "run"])
+def test_the_kit_raises_only_for_jobs_that_the_test_never_commits(queues, queue, here, method):
+    def count(queue):
+        found = getattr(queues, method)(queue)
+        return found.done if method == "run" else len(found)
+
+    with ExitStack() as blocks:
+        blocks.callback(TestCase._rollback_atomics, TestCase._enter_atomics())
+        here(note).enqueue("from setUpTestData")
+        blocks.callback(TestCase._rollback_atomics, TestCase._enter_atomics())
         with TestCase.captureOnCommitCallbacks(execute=True):
             here(note).enqueue("sent")
         with transaction.atomic():
             here(note).enqueue("rolled back")
             transaction.set_rollback(True)
-        assert run() == (1, 0)
+        assert count(queue) == 1
         here(note).enqueue("stuck")
-        assert run() == (0, 1)
-    finally:
-        TestCase._rollback_atomics(atomics)
+        with pytest.raises(RuntimeError, match="captureOnCommitCallbacks"):
+            count(queue)
+        assert count(task_backends["default"].queue(uuid.uuid4().hex)) == 0
     with transaction.atomic():
         here(note).enqueue("will commit")
-        assert run() == (0, 0)
-
-
-def test_enqueued_warns_only_of_jobs_that_it_omits(queues, queue, here, recwarn):
-    def look(queue):
-        recwarn.clear()
-        return len(queues.enqueued(queue)), [each.category for each in recwarn]
-
-    atomics = TestCase._enter_atomics()
-    try:
-        with TestCase.captureOnCommitCallbacks(execute=True):
-            here(note).enqueue("sent")
-        with transaction.atomic():
-            here(note).enqueue("rolled back")
-            transaction.set_rollback(True)
-        assert look(queue) == (1, [])
-        here(note).enqueue("omitted")
-        assert look(queue) == (1, [TestKitWarning])
-        assert look(task_backends["default"].queue(uuid.uuid4().hex)) == (0, [])
-    finally:
-        TestCase._rollback_atomics(atomics)
+        assert count(queue) == (0 if method == "run" else 1)
 
 
 @pytest.fixture
 def ledger(tmp_path):
     """A second database, without an outbox."""
-    _warn_of_other_transaction.cache_clear()
     settings = connections.settings["default"] | {"NAME": tmp_path / "ledger"}
     with mock.patch.dict(connections.settings, ledger=settings):
         yield "ledger"
@@ -199,32 +182,52 @@ def ledger(tmp_path):
         del connections["ledger"]
 
 
-@pytest.mark.parametrize("kind", ["job", "event", "job without atomic"])
-def test_a_transaction_of_another_database_causes_one_warning(
-    queues, queue, here, ledger, caplog, kind
+@pytest.mark.parametrize("kind", ["job", "event"])
+def test_nothing_is_stored_during_a_transaction_of_another_database(
+    queues, queue, here, ledger, kind
 ):
     def store():
         return outbox.publish(queue.name, b"") if kind == "event" else here(note).enqueue(1)
 
-    def warnings():
-        return [each.args[:2] for each in caplog.records if each.module == "database"]
+    def refuse():
+        with pytest.raises(transaction.TransactionManagementError, match="'ledger'"):
+            store()
 
-    with transaction.atomic(ledger), transaction.atomic():
-        store()
     with transaction.atomic(ledger):
+        refuse()
         transaction.on_commit(store, ledger)
-    store()
-    assert warnings() == []
-    if kind == "job without atomic":
-        transaction.set_autocommit(False, ledger)
-        store(), store()
-        transaction.rollback(ledger)
-    else:
+    with transaction.atomic(), transaction.atomic(ledger):
+        refuse()
+    transaction.set_autocommit(False, ledger)
+    refuse()
+    transaction.set_autocommit(True, ledger)
+    with mock.patch.object(TestCase, "databases", {ledger}):
+        atomics = TestCase._enter_atomics()
+        store()
         with transaction.atomic(ledger):
-            store(), store()
-            transaction.set_rollback(True, ledger)
-    assert warnings() == [(ledger, "default")]
-    assert len(queues.published(queue.name) if kind == "event" else queues.enqueued(queue)) == 5
+            refuse()
+        TestCase._rollback_atomics(atomics)
+    options = {"independent_databases": [ledger]}
+    with mock.patch.dict(task_backends["default"].options, options), transaction.atomic(ledger):
+        store()
+    assert len(queues.published(queue.name) if kind == "event" else queues.enqueued(queue)) == 3
+
+
+@pytest.mark.parametrize(
+    ("options", "ids"),
+    [
+        ({}, ["minikafka.E003"]),
+        ({"independent_databases": ["ledger"]}, []),
+        ({"database": "ledger"}, []),
+        ({"independent_databases": ["leger"]}, ["minikafka.E002"]),
+        ({"independent_databases": "ledger"}, ["minikafka.E002"]),
+    ],
+)
+@pytest.mark.parametrize("names", [[], ["default"]])
+def test_the_check_reports_another_database_with_atomic_requests(ledger, names, options, ids):
+    connections[ledger].settings_dict["ATOMIC_REQUESTS"] = True
+    errors = KafkaBackend("checked", {"QUEUES": names, "OPTIONS": options}).check()
+    assert [each.id for each in errors] == ids
 
 
 def test_a_job_that_django_has_reported_as_failed_does_not_run_again(queues, queue, here):
@@ -261,9 +264,11 @@ def test_a_run_in_a_test_case_sends_only_what_the_hooks_have_left(queues, queue,
         with in_outage():
             assert run_and_warnings(queues, queue, recwarn) == (0, 1)
         here(note).enqueue("never committed")
-        assert (queues.run(queue).done, calls) == (1, ["left"])
-        with utils.CaptureQueriesContext(connections["default"]) as queries:
-            queues.run(queue)
+        with ExitStack() as inner_test:
+            inner_test.callback(TestCase._rollback_atomics, TestCase._enter_atomics())
+            assert (queues.run(queue).done, calls) == (1, ["left"])
+            with utils.CaptureQueriesContext(connections["default"]) as queries:
+                queues.run(queue)
         assert len(queries) == 0
     finally:
         TestCase._rollback_atomics(atomics)

@@ -156,24 +156,25 @@ async def test_a_node_copies_a_large_change_of_the_metadata_over_a_thin_link(wor
 
 
 @played
-async def test_an_enqueue_that_a_failover_outlasts_names_its_option(world):
+async def test_by_default_an_enqueue_outlasts_a_failover(world):
     queue = Queue("mail", bootstrap_servers=world.bootstrap)
-    task, sender = queue.task(name="work")(print), Sender(queue.cluster, queue.topic, 5)
-    await sender.send([task.job()])
+    task = queue.task(name="work")(print)
+    short, default = (Sender(queue.cluster, queue.topic, each) for each in (5, None))
+    for sender in short, default:
+        await sender.send([task.job()])
     world.others(world.controller)[0].lose_power()
-    async with asyncio.timeout(5.1):
-        errors = await sender.send_each([task.job(), task.job()])
-    found = [(type(each), str(each).count("enqueue_timeout_s=15")) for each in errors]
-    assert found == [(KafkaTimeout, 1)] * 2
+    jobs = [task.job(), task.job()]
+    failed, stored = await asyncio.gather(short.send_each(jobs), default.send_each(jobs))
+    assert ([*map(type, failed)], stored) == ([KafkaTimeout] * 2, [None] * 2)
 
 
 @played
-async def test_an_enqueue_that_has_the_advised_timeout_gets_no_such_advice(world):
+async def test_an_enqueue_gives_up_if_all_nodes_are_down(world):
     queue = Queue("mail", bootstrap_servers=world.bootstrap)
-    task, sender = queue.task(name="work")(print), Sender(queue.cluster, queue.topic, 15)
+    task, sender = queue.task(name="work")(print), Sender(queue.cluster, queue.topic, None)
     await sender.send([task.job()])
     for machine in world.machines:
         machine.lose_power()
-    with pytest.raises(KafkaTimeout) as raised:
-        await sender.send([task.job()])
-    assert "enqueue_timeout_s=15" not in str(raised.value)
+    with pytest.raises(KafkaTimeout):
+        async with asyncio.timeout(20):
+            await sender.send([task.job()])

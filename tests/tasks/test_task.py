@@ -1,8 +1,10 @@
 """What can be a task, and which function a job runs."""
 
 import functools
+import importlib
 import inspect
 import pickle
+import sys
 from datetime import timedelta
 from unittest import mock
 
@@ -90,14 +92,78 @@ def test_each_shape_of_arguments_is_checked_once(queue):
         lambda factor: lambda number: factor * number,
         lambda factor: lambda number, factor=factor: factor * number,
         lambda factor: Multiplier(factor).__call__,
+        Multiplier,
+        lambda factor: functools.update_wrapper(functools.partial(double, factor), double),
+        lambda factor: functools.cache(lambda number: factor * number),
     ],
-    ids=["closure", "default", "method"],
+    ids=["closure", "default", "method", "object", "partial", "cache"],
 )
-def test_each_task_of_a_factory_runs_its_own_jobs(queue, factory, caplog):
-    tasks = [queue.task(name="times")(factory(each)).using(metadata={"a": 1}) for each in (2, 3, 4)]
-    assert [result_of(each, 1) for each in tasks] == [2, 3, 4]
-    assert [each.name for each in tasks] == ["times#1", "times#2", "times"]
-    assert len(caplog.records) == 2
+def test_a_factory_cannot_give_one_name_to_two_functions(queue, factory):
+    first = queue.task(name="times")(factory(2))
+    with pytest.raises(ValueError, match=r"another name.*create the Queue inside"):
+        queue.task(name="times")(factory(3))
+    assert queue.tasks == {"times": first}
+
+
+def test_a_factory_cannot_replace_a_hook(queue):
+    first, second = (lambda job, error, tenant=tenant: tenant for tenant in "ab")
+    queue.on_dead(first), queue.on_dead(first)
+    with pytest.raises(ValueError, match="already has the hook"):
+        queue.on_dead(second)
+
+
+def test_one_function_may_be_registered_again(queue):
+    queue.task(double)
+    assert result_of(queue.task(double), 7) == 14
+    for _ in range(2):
+        assert result_of(queue.task(name="constant")(lambda: 7)) == 7
+
+
+def test_a_job_with_a_numbered_name_runs_in_a_task_of_that_name(queue):
+    queue.task(name="double#1")(double)
+    assert queue.call(Job.create("double#1", [7])) == 14
+
+
+DEFINITIONS = """
+@queue.task
+def answer(): return {0}
+@answer.on_dead
+def failed(job, error): return {0}
+answer.schedule(cron="{0} * * * *")
+"""
+
+
+def test_a_module_that_is_edited_and_reloaded_replaces_its_definitions(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    start = "from minikafka.tasks import Queue\nqueue = globals().get('queue') or Queue('q')\n"
+    (tmp_path / "edited.py").write_text(start + DEFINITIONS.format(1))
+    with mock.patch.dict(sys.modules):
+        module = importlib.import_module("edited")
+        earlier = module.answer
+        (tmp_path / "edited.py").write_text(start + "\n" + DEFINITIONS.format(22))
+        importlib.reload(module)
+        assert (list(module.queue.tasks), result_of(earlier)) == (["answer"], 22)
+        assert "22" in str(module.queue.schedules["answer"].timing)
+        (tmp_path / "edited.py").write_text(start + 2 * DEFINITIONS.format(3))
+        with pytest.raises(ValueError, match="another name"):
+            importlib.reload(module)
+
+
+def test_a_cell_may_run_again_but_not_call_a_factory_for_another_tenant(queue):
+    names = {"queue": queue, "__name__": "__main__"}
+
+    def run(cell):
+        exec(compile(cell, f"<cell {hash(cell)}>", "exec"), names)  # noqa: S102
+
+    for number in 1, 1, 22:
+        run(DEFINITIONS.format(number))
+        assert result_of(names["answer"]) == names["failed"](None, "") == number
+    run("def make(tenant): return queue.task(name='erase')(lambda: tenant)")
+    run("acme = make('acme')"), run("acme = make('acme')")
+    with pytest.raises(ValueError, match="another name"):
+        run("zenith = make('zenith')")
+    assert result_of(names["acme"]) == "acme"
 
 
 def define(queue: Queue, module: str):

@@ -81,13 +81,27 @@ def test_the_kit_sees_committed_jobs_also_those_of_tasks(engine, queues, count_d
     assert queues.run(count_down.queue) == (3, 0, 0)
 
 
-def test_a_session_may_join_the_transaction_of_a_test(engine, queues, count_down):
+@pytest.mark.parametrize("mode", ["create_savepoint", "rollback_only"])
+def test_the_kit_raises_for_rows_in_the_outer_transaction_of_a_test(
+    engine, outbox, queues, count_down, mode
+):
+    queue = count_down.queue
     with sa.create_engine(engine.url, poolclass=sa.NullPool).connect() as connection:
         connection.begin()
-        with Session(connection, join_transaction_mode="create_savepoint") as session:
-            count_down.using(session=session).enqueue(0)
+        with Session(connection, join_transaction_mode=mode) as session:
+            with session.begin_nested() as savepoint:
+                count_down.using(session=session).enqueue(0)
+                savepoint.rollback()
             session.commit()
-    assert queues.enqueued(count_down.queue) == []
+            assert not queue.relay.database.has_rows_that_never_commit(queue.names.topic)
+            with session.begin_nested():
+                count_down.using(session=session).enqueue(0)
+            outbox.publish(session, queue.name, b"")
+            session.commit()
+        for look in queues.enqueued, queues.run, queues.published:
+            with pytest.raises(RuntimeError, match="never commits"):
+                look(queue.name)
+    assert (queues.enqueued(queue), queues.published(queue.name)) == ([], [])
 
 
 @pytest.mark.slow
