@@ -8,6 +8,7 @@ This module imports nothing of minikafka, because children may have another vers
 """
 
 import os
+import resource
 import signal
 import subprocess
 import sys
@@ -27,6 +28,12 @@ _PROCESS_CPU_CLOCK: Final = 2  # CPUCLOCK_SCHED of the kernel's posix-timers
 def cpu_seconds(pid: int) -> float:
     """Return the user and system time that a process has used so far."""
     return time.clock_gettime((~pid << 3) | _PROCESS_CPU_CLOCK)
+
+
+def children_cpu_seconds() -> float:
+    """Return the user and system time of all child processes that have ended."""
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
 
 
 def compiler_seconds(pid: int) -> float:
@@ -88,6 +95,11 @@ class Python(NamedTuple):
 
     executable: str = sys.executable
     path: str = ""
+
+    @property
+    def command(self) -> str:
+        """The path of its command `minikafka`."""
+        return str(Path(self.executable).with_name("minikafka"))
 
     @property
     def environment(self) -> dict[str, str]:

@@ -124,7 +124,7 @@ def _voters(nodes: Sequence[Node]) -> str:
 
 
 def _minikafka(target: Target, setup: Setup, node: Node, nodes: Sequence[Node]) -> list[str]:
-    command = [str(Path(target.python.executable).with_name("minikafka")), "serve"]
+    command = [target.python.command, "serve"]
     command += [f"--node-id={node.id}", f"--data-dir={node.data_dir}"]
     options = {"listen": str(node.address), "controller.listen": str(node.controller)}
     if setup.has_tls:
