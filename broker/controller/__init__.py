@@ -5,6 +5,7 @@ broker_lifecycle   serves the brokers, on the active controller
 
 command            what a command returns; the commands are in
   topics           create, extend and delete topics; placement of replicas
+  topic_batch      several of those in one commit
   brokers          register, fence and unregister brokers; their sessions
   isr              change in-sync replicas
   elections        elections that clients request, and the return to preferred leaders

@@ -71,7 +71,7 @@ MAX_CHANGES_PER_BATCH = 2000
 RECORDS_READ_AT_ONCE = 1000
 """Number of records that `find_deleted_topics` reads before other tasks run."""
 PREPARE_BATCH_SIZE = 16
-"""Maximum number of records for which `Controller.prepare` is called at once."""
+"""Maximum number of records, other than deletions, for one call of `Controller.prepare`."""
 REPLAY_RETRY_S = 0.1
 MAX_DECISION_MS = 120_000
 """Maximum time to wait for a controller that is slow; longer than clients wait by default."""
@@ -705,8 +705,11 @@ class Controller:
         self.committed_offset = changes[-1][0] + 1
         # Creating a thousand partitions takes a while. Other tasks run in between and see the whole
         # change; requests for partitions that are not open yet get NOT_LEADER_OR_FOLLOWER.
-        for first in range(0, len(changes), PREPARE_BATCH_SIZE):
-            prepared = changes[first : first + PREPARE_BATCH_SIZE]
+        # Deletions are prepared together, because each preparation of one visits all partitions.
+        is_deletion = all(isinstance(change, TopicDeleted) for _, change in changes)
+        size = len(changes) if is_deletion else PREPARE_BATCH_SIZE
+        for first in range(0, len(changes), size):
+            prepared = changes[first : first + size]
             await self.prepare([change for _, change in prepared])
             for offset, change in prepared:
                 for listener in self.listeners:

@@ -26,7 +26,7 @@ class ReplicaLimits:
         """Return the result of a command, or POLICY_VIOLATION if its replicas are too many."""
         for broker_id, added in sorted(_count_added(image, result.records).items()):
             limit = self.by_broker.get(broker_id)
-            if limit is None or _count_partitions(image) + added <= limit:
+            if limit is None or image.partition_count + added <= limit:
                 continue  # Saves the look at each partition.
             if (count := _count_replicas(image, broker_id) + added) > limit:
                 message = (
@@ -50,10 +50,6 @@ def _count_added(image: Image, records: Sequence[MetadataRecord]) -> Counter[int
             before = image.topics[image.topic_names[record.topic_id]].partitions[record.index]
             added.update(set(record.replicas) - set(before.replicas))
     return added
-
-
-def _count_partitions(image: Image) -> int:
-    return sum(len(topic.partitions) for topic in image.topics.values())
 
 
 def _count_replicas(image: Image, broker_id: int) -> int:

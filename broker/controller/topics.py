@@ -17,7 +17,7 @@ from ..config.broker import BrokerConfig
 from ..config.options import ConfigError, canonical_texts
 from ..config.topic import TopicConfig
 from ..coordinator.registry import INTERNAL_TOPICS
-from ..metadata.image import ALL_BROKERS, Image, PartitionImage
+from ..metadata.image import ALL_BROKERS, Image, PartitionImage, folded
 from ..metadata.records import PartitionCreated, TopicCreated, TopicDeleted
 from ..raft.records import MetadataRecord
 from .command import CommandResult
@@ -162,15 +162,15 @@ def _check_name(image: Image, config: BrokerConfig, name: str) -> CommandResult 
     if name in image.topics:
         return CommandResult([], ErrorCode.TOPIC_ALREADY_EXISTS, f"topic {name!r} already exists")
     # Metric names turn '.' into '_', so Kafka refuses two topics that would collide there.
-    folded = name.replace(".", "_")
-    for other in image.topics:
-        if other.replace(".", "_") == folded:
+    similar = image.similar_names.get(folded(name), ())
+    for other in similar:
+        if other.replace(".", "_") == name.replace(".", "_"):
             message = (
                 f"topic {name!r} collides with {other!r}: '.' and '_' count as the same character"
             )
             return CommandResult([], ErrorCode.INVALID_TOPIC_EXCEPTION, message)
     if config.ignores_case:
-        for other in (*image.topics, *INTERNAL_TOPICS, METADATA_TOPIC):
+        for other in (*similar, *INTERNAL_TOPICS, METADATA_TOPIC):
             if other != name and other.lower() == name.lower():
                 message = (
                     f"topic {name!r} collides with {other!r}: file names on this disk ignore case, "

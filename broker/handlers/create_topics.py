@@ -1,8 +1,10 @@
 """CreateTopics: create topics independently of each other; usable when the response arrives."""
 
+import asyncio
 import logging
 from collections import Counter
 from dataclasses import replace
+from functools import partial
 
 from ...protocol.api.create_topics import (
     CreateTopicsRequest,
@@ -24,6 +26,7 @@ from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE_CONFIGS, TOPIC
 from .shared.configs import ConfigEntry, topic_entries
+from .shared.topics import change_topics
 
 log = logging.getLogger("minikafka.create_topics")
 
@@ -33,40 +36,44 @@ async def handle(
 ) -> CreateTopicsResponse:
     """Create topics, or only check them with `validate_only`; return one result per topic."""
     count = Counter(topic.name for topic in request.topics)
+    topics = list({topic.name: topic for topic in request.topics}.values())
+
+    def decide(topic: CreateTopicsRequestTopic, image: Image) -> CommandResult:
+        if (times := count[topic.name]) > 1:
+            message = f"topic {shown(topic.name)} appears {times} times in the request"
+            return CommandResult([], ErrorCode.INVALID_REQUEST, message)
+        decision = _decide(image, topic, context)
+        return decision.without_records() if request.validate_only else decision
+
+    changes = [(topic.name, partial(decide, topic)) for topic in topics]
+    decisions = await change_topics(changes, context, lambda: not exchange.is_lost)
     answers: list[CreateTopicsResponseTopic] = []
-    for name, topic in {topic.name: topic for topic in request.topics}.items():
-        if exchange.is_lost:
-            break
-        if count[name] > 1:
-            message = f"topic {shown(name)} appears {count[name]} times in the request"
-            answers.append(_refused(name, ErrorCode.INVALID_REQUEST, message))
-        else:
-            answer = await _create(topic, request.validate_only, context)
-            if not exchange.session.access.allows(DESCRIBE_CONFIGS, TOPIC, name):
-                _hide_configs(answer)
-            answers.append(answer)
+    for topic, decision in zip(topics, decisions, strict=False):
+        answers.append(answer := _answer_for(topic, decision, request.validate_only, context))
+        if not exchange.session.access.allows(DESCRIBE_CONFIGS, TOPIC, topic.name):
+            _hide_configs(answer)
+        await asyncio.sleep(0)  # An answer lists all configs of its topic.
     return CreateTopicsResponse(topics=answers)
 
 
-async def _create(
-    topic: CreateTopicsRequestTopic, validate_only: bool, context: Context
-) -> CreateTopicsResponseTopic:
+def _decide(image: Image, topic: CreateTopicsRequestTopic, context: Context) -> CommandResult:
     new = _new_topic(topic)
     if len(new.assignments or ()) != len(topic.assignments):
         message = "a partition appears more than once in the replica assignments"
-        return _refused(topic.name, ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
+        return CommandResult([], ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)
+    decision = create_topic(image, context.config, new, context.controller.random)
+    decision = context.controller.replica_limits.check(image, decision)  # If it only validates.
+    # The response describes the new topic by these records, whether or not they are committed.
+    return replace(decision, value=decision.records)
 
-    def decide(image: Image) -> CommandResult:
-        decision = create_topic(image, context.config, new, context.controller.random)
-        decision = context.controller.replica_limits.check(image, decision)  # If it only validates.
-        # The response describes the new topic by these records, whether or not they are committed.
-        answer = replace(decision, value=decision.records)
-        return answer.without_records() if validate_only else answer
 
-    decision = await context.controller.submit(decide)
+def _answer_for(
+    topic: CreateTopicsRequestTopic, decision: CommandResult, validate_only: bool, context: Context
+) -> CreateTopicsResponseTopic:
     if decision.error_code:
         return _refused(topic.name, decision.error_code, decision.message)
-    for warning in warn_of_no_effect(TopicConfig, new.configs or {}, context.config.flush):
+    configs = {each.name: each.value for each in topic.configs}
+    for warning in warn_of_no_effect(TopicConfig, configs, context.config.flush):
         log.warning("topic %s: %s", topic.name, warning)
     answer = _created(decision.value, context)
     if validate_only:

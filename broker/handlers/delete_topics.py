@@ -1,5 +1,7 @@
 """DeleteTopics: delete topics by name, or from version 6 on by topic id (KIP-516)."""
 
+from functools import partial
+
 from ...protocol.api.delete_topics import (
     DeleteTopicsRequest,
     DeleteTopicsResponse,
@@ -12,7 +14,7 @@ from ..controller.topics import delete_topic
 from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from .shared.topics import find_topic
+from .shared.topics import change_topics, find_topic
 
 FIRST_VERSION_WITH_DELETION_DISABLED = 3
 
@@ -33,12 +35,12 @@ async def handle(
         found = find_topic(image, name or "", topic_id)
         identity = (name or topic_id) if isinstance(found, ErrorCode) else found.topic_id
         named.setdefault(identity, []).append((name, topic_id))
-    return DeleteTopicsResponse(
-        responses=[
-            await _delete(*names[0], context) if len(names) == 1 else _refused_as_repeated(names)
-            for names in named.values()
-        ]
-    )
+    answers = [_answer_for(names) for names in named.values()]
+    valid = [each for each in answers if not each.error_code]
+    changes = [(each.name or each.topic_id.hex(), partial(_decide, each)) for each in valid]
+    for answer, decision in zip(valid, await change_topics(changes, context), strict=True):
+        answer.error_code, answer.error_message = decision.error_code, decision.explanation
+    return DeleteTopicsResponse(responses=answers)
 
 
 def _disabled(name: str | None, topic_id: bytes, version: int) -> DeleteTopicsResponseTopic:
@@ -63,18 +65,20 @@ def _refused_as_repeated(names: list[tuple[str | None, bytes]]) -> DeleteTopicsR
     return _refused(name, topic_id, f"the topic appears {len(names)} times in the request")
 
 
-async def _delete(name: str | None, topic_id: bytes, context: Context) -> DeleteTopicsResponseTopic:
+def _answer_for(names: list[tuple[str | None, bytes]]) -> DeleteTopicsResponseTopic:
+    """Return the answer for all mentions of one topic; it has an error if they are invalid."""
+    if len(names) > 1:
+        return _refused_as_repeated(names)
+    name, topic_id = names[0]
     if (name is None) == (topic_id == ZERO_UUID):
         return _refused(name, topic_id, "specify a topic by either its name or its id")
-    answer = DeleteTopicsResponseTopic(name=name, topic_id=topic_id, error_code=ErrorCode.NONE)
+    return DeleteTopicsResponseTopic(name=name, topic_id=topic_id, error_code=ErrorCode.NONE)
 
-    def decide(image: Image) -> CommandResult:
-        found = find_topic(image, name or "", topic_id)
-        if isinstance(found, ErrorCode):
-            return CommandResult([], found)
-        answer.name, answer.topic_id = found.name, found.topic_id
-        return delete_topic(image, found.topic_id)
 
-    decision = await context.controller.submit(decide)
-    answer.error_code, answer.error_message = decision.error_code, decision.explanation
-    return answer
+def _decide(answer: DeleteTopicsResponseTopic, image: Image) -> CommandResult:
+    """Delete the topic of an answer, and complete that with the topic's name and id."""
+    found = find_topic(image, answer.name or "", answer.topic_id)
+    if isinstance(found, ErrorCode):
+        return CommandResult([], found)
+    answer.name, answer.topic_id = found.name, found.topic_id
+    return delete_topic(image, found.topic_id)

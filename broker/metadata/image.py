@@ -154,6 +154,10 @@ class Image:
     """The options of each group that has any, by group id."""
     topics: dict[str, TopicImage] = field(default_factory=dict[str, TopicImage])
     topic_names: dict[bytes, str] = field(default_factory=dict[bytes, str])
+    similar_names: dict[str, list[str]] = field(default_factory=dict[str, list[str]])
+    """The names of the topics, by their `folded` form."""
+    partition_count: int = 0
+    """The number of partitions of all topics."""
     deleted_topics: OrderedDict[bytes, str] = field(default_factory=OrderedDict[bytes, str])
     """The names of the topics that were deleted last, by id."""
     deleted_names: Counter[str] = field(default_factory=Counter[str])
@@ -233,8 +237,7 @@ class Image:
             case TopicCreated():
                 self._create_topic(record)
             case TopicDeleted():
-                deleted = self.topics.pop(self.topic_names.pop(record.topic_id))
-                self.remember_deleted(deleted.topic_id, deleted.name)
+                self._delete_topic(record.topic_id)
             case TopicConfigsChanged():
                 topic = self.topics[self.topic_names[record.topic_id]]
                 _change_options(topic.configs, record.changes)
@@ -308,6 +311,16 @@ class Image:
             raise ValueError(f"topic {topic.name!r} is created twice")
         self.topics[topic.name] = topic
         self.topic_names[topic.topic_id] = topic.name
+        self.similar_names.setdefault(folded(topic.name), []).append(topic.name)
+
+    def _delete_topic(self, topic_id: bytes) -> None:
+        topic = self.topics.pop(self.topic_names.pop(topic_id))
+        self.partition_count -= len(topic.partitions)
+        key = folded(topic.name)
+        self.similar_names[key].remove(topic.name)
+        if not self.similar_names[key]:
+            del self.similar_names[key]
+        self.remember_deleted(topic_id, topic.name)
 
     def _set_partition(self, record: PartitionCreated | PartitionChanged) -> None:
         partitions = self.topics[self.topic_names[record.topic_id]].partitions
@@ -324,6 +337,12 @@ class Image:
             pairs = tuple((each, epochs[each]) for each in after.replicas if each in epochs)
             after = replace(after, last_isr_epochs=pairs)
         partitions[index] = after
+        self.partition_count += before is None
+
+
+def folded(name: str) -> str:
+    """Return a form of a topic's name that it shares with all names that may collide with it."""
+    return name.replace(".", "_").lower()
 
 
 def _registered(record: BrokerRegistered) -> BrokerImage:

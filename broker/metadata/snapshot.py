@@ -27,7 +27,7 @@ from .image import LATEST_FORMAT, BrokerImage, Image, PartitionImage
 from .records import AclCreated, BrokerState, TopicCreated, decode
 
 VERSION = (3, LATEST_FORMAT)
-"""Raise the first number when the image gets a field, or `Image.apply` another rule."""
+"""Raise the first number when the rows get a field, or `Image.apply` another rule."""
 ROWS_PER_PIECE = 500
 CHECKSUM_BYTES = 4
 _CLUSTER_FIELDS = (
@@ -116,6 +116,7 @@ def _add_row(image: Image, row: _Row) -> None:
             image.apply(TopicCreated(topic_id=topic_id, name=name, configs=configs))
         case "partition", name, index, *values:
             image.topics[name].partitions[index] = PartitionImage(index, *values)
+            image.partition_count += 1
         case "deleted", topic_id, name:
             image.remember_deleted(topic_id, name)
         case "group", group_id, configs:

@@ -3,15 +3,18 @@
 find_topic, look_up     a topic by name or id (KIP-516), and its replicas on this broker
 leader_of                the leader of a partition, if clients can use it
 auto_create              topics created because a client asked for them
+change_topics            creates or deletes the topics of a request
 endpoint_of              the address at which a client reaches a broker
 LeaderHints              the current leader, for clients that asked the wrong broker (KIP-951)
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from ....protocol.errors import ErrorCode
 from ....protocol.primitives import NO_EPOCH, ZERO_UUID
+from ...controller.command import CommandResult
+from ...controller.topic_batch import Change, decide_batch
 from ...log.files import CorruptLog, StorageError
 from ...metadata.image import BrokerImage, Image, PartitionImage, TopicImage
 from ...raft.messages import NO_NODE
@@ -20,6 +23,7 @@ from ...replica.partition import Partition
 from ...requests.context import Context
 from ...requests.exchange import Exchange
 from ...requests.topic_creation import create_topic
+from ...runtime.step_type import Steps
 
 
 def find_topic(image: Image, name: str, topic_id: bytes) -> TopicImage | ErrorCode:
@@ -94,6 +98,29 @@ async def auto_create(names: Sequence[str], exchange: Exchange, context: Context
         if exchange.is_lost:
             break
         await create_topic(name, {}, context)
+
+
+async def change_topics(
+    changes: Sequence[Change], context: Context, is_wanted: Callable[[], bool] = lambda: True
+) -> list[CommandResult]:
+    """Commit changes in batches while `is_wanted`; return the result of each that was tried."""
+    results: list[CommandResult] = []
+    batch: list[CommandResult] = []
+
+    def decide(image: Image) -> Steps[CommandResult]:
+        limits = context.controller.replica_limits
+        together = yield from decide_batch(image, changes[len(results) :], limits)
+        batch.extend(together.value)
+        return together
+
+    while len(results) < len(changes) and is_wanted():
+        batch.clear()
+        outcome = await context.controller.submit(decide)
+        # A batch is empty if this node is not the active controller.
+        results += [outcome if outcome.error_code and each.records else each for each in batch] or [
+            outcome
+        ]
+    return results
 
 
 class Endpoint(NamedTuple):

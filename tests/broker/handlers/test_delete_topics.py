@@ -49,6 +49,22 @@ async def test_a_topic_is_deleted_by_name_with_its_data(
     await until(lambda: not list((tmp_path / "node").glob("orders*")))
 
 
+async def test_the_topics_of_a_request_share_one_scan_of_the_partitions(
+    node: ServedNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    names = [f"topic-{number}" for number in range(40)]
+    for name in (*names, "kept"):
+        await node.create(name)
+    controller, batches = parts_of(node.node).controller, []
+    prepare = controller.prepare
+    monkeypatch.setattr(controller, "prepare", lambda each: batches.append(each) or prepare(each))
+    answers = await deleted(node, *names[:20], "unknown", *names[20:])
+    assert [each.name for each in answers if not each.error_code] == names
+    assert answers[20].error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    assert [len(each) for each in batches] == [40]
+    assert list(parts_of(node.node).replicas.partitions) == [("kept", 0)]
+
+
 async def test_the_topic_for_groups_cannot_be_deleted(node: ServedNode) -> None:
     await node.call(FindCoordinatorRequest(coordinator_keys=["billing"]))
     answer = await node.call(DeleteTopicsRequest(topic_names=["__consumer_offsets"]), 5)
