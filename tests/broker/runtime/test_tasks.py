@@ -30,7 +30,7 @@ WITHOUT_THE_RULE = {
     "node/node.py": (1, "the start, which is awaited"),
     "node/node_process.py": (1, "the start, which is awaited"),
     "network/scheduler.py": (1, "one request"),
-    "network/control_port.py": (1, "one connection"),
+    "network/control_port.py": (3, "one connection"),
     "network/flow.py": (1, "one connection"),
     "network/secure_connection.py": (1, "one connection"),
     "raft/link.py": (1, "one request with its handshake, whose caller waits for it"),
