@@ -15,6 +15,7 @@ from ...hosting.system.signals import STOP_SIGNALS, on_signal
 from ...hosting.system.sockets import new_node_loop, raise_descriptor_limit
 from ..config.broker import BrokerConfig
 from ..log.files import StorageError, StorageFailed
+from ..runtime.late_imports import LateImports
 from ..runtime.process import shorten_collections
 from ..runtime.tasks import log_exception
 from .node import Node
@@ -38,6 +39,7 @@ def run(
     shorten_collections()
     node = create(config)
     with asyncio.Runner(loop_factory=new_node_loop) as runner:
+        LateImports(runner.get_loop()).install()
         return runner.run(run_until_stopped(node, on_ready))
 
 

@@ -77,8 +77,10 @@ def cpu_time_limit(limit_s: float) -> Generator[None]:
 
 def trim_heap() -> None:
     """Return freed memory to the operating system, where the C library is glibc."""
-    import ctypes  # Imported on use, for a fast start.
-
+    try:
+        import ctypes  # Imported on use, for a fast start.
+    except (OSError, ImportError):  # No file descriptor is free, or Python was built without it.
+        return
     trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
     if trim is not None:
         trim(0)
