@@ -2,7 +2,8 @@
 
 Sockets and files share the limit of file descriptors. If clients could use all of them, the broker
 could not open segments any more, and producers would get errors. So a quarter is reserved for
-files. A new descriptor gets the lowest free number, which therefore tells how many are in use.
+files, and for the connections of other nodes, which may take half of it. A new descriptor gets the
+lowest free number, which therefore tells how many are in use.
 """
 
 import errno
@@ -16,9 +17,11 @@ MIN_SPARE_DESCRIPTORS = 128
 _UNLIMITED = 1 << 20
 
 
-def first_refused_descriptor() -> int:
-    """Return the lowest file descriptor that is reserved for files: sockets must be below it."""
-    return _unreserved() if SOCKETS_ARE_FILES else sys.maxsize
+def first_refused_descriptor(*, for_node: bool = False) -> int:
+    """Return the lowest file descriptor that the socket of a client or of a node must not have."""
+    if not SOCKETS_ARE_FILES:
+        return sys.maxsize
+    return (_unreserved() + _descriptor_limit()) // 2 if for_node else _unreserved()
 
 
 def descriptors_for_logs() -> int:

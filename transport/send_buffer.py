@@ -201,7 +201,7 @@ class SocketSendBuffer:
         higher ones are reserved for files.
         """
         self._loop = loop
-        self._refused_from = refused_from
+        self.refused_from = refused_from
         self._transport = transport
         self._descriptor = transport.get_extra_info("socket").fileno()
         self._on_drain = on_drain
@@ -329,7 +329,7 @@ class SocketSendBuffer:
             duplicate = os.dup(self._descriptor)
         except OSError:
             return None
-        if duplicate >= self._refused_from:
+        if duplicate >= self.refused_from:
             os.close(duplicate)
             return None
         return duplicate

@@ -17,6 +17,7 @@ connection, the API, the version and the byte position.
 
 import asyncio
 import logging
+import re
 from collections.abc import Callable, Coroutine, Iterator
 from functools import partial
 from struct import error as struct_error
@@ -26,6 +27,7 @@ from ...hosting.system.sockets import SOCKETS_ARE_FILES
 from ...protocol.api import ApiKey, api_name
 from ...protocol.header import REQUEST_START, RequestStart, decode_client_id, decode_request_start
 from ...protocol.primitives import ProtocolError
+from ...transport.descriptors import first_refused_descriptor
 from ...transport.framing import FrameBuffers, FrameReceiver
 from ...transport.send_buffer import Chunk, SendBuffer, SocketSendBuffer, TransportSendBuffer
 from ..requests.api import RECORDS, SMALL_REQUEST_BYTES
@@ -41,6 +43,9 @@ if TYPE_CHECKING:
     from ..handlers.shared.produce_shortcut import Shortcuts
 
 MAX_LOGGED_CLIENT_ID = 256
+NODE_CLIENT_ID = re.compile(r"broker-\d+-\w+", re.ASCII)
+"""The client ids with which nodes replicate, coordinate and repair. They are no proof, and give a
+connection only a place among those that clients cannot take."""
 log = logging.getLogger("minikafka.connection")
 
 
@@ -56,17 +61,24 @@ class Connection(asyncio.BufferedProtocol):
         refused_from: int,
         *,
         on_open: Callable[["Connection"], bool],
+        on_first_request: Callable[["Connection"], bool],
         on_close: Callable[["Connection"], None],
         on_memory: Callable[[int], None],
     ) -> None:
-        """`on_open` returns False to refuse the connection; `on_memory` gets changes in bytes."""
+        """`on_open` and `on_first_request` return False to refuse the connection.
+
+        `on_memory` gets changes in bytes.
+        """
         self.session = Session(listener)
         self.name = "?"
         self.descriptor = -1
+        self.is_from_node = False
+        """Whether the first request had a NODE_CLIENT_ID."""
         self.arrived_s = 0.0
         self._scheduler, self._dispatcher, self._loop = scheduler, dispatcher, scheduler.loop
         self._refused_from = refused_from
         self._on_open, self._on_close = on_open, on_close
+        self._on_first_request: Callable[[Connection], bool] | None = on_first_request
         live = scheduler.context.live
         self._receiver = FrameReceiver(
             buffers, live.config.socket_request_max_bytes, live.max_request_bytes
@@ -143,6 +155,8 @@ class Connection(asyncio.BufferedProtocol):
             request, _ = route.decode(frame, position)
         except (ProtocolError, struct_error, IndexError) as error:
             raise _located(error, start, size_bytes) from error
+        if self._on_first_request is not None and not self._identify(self._on_first_request):
+            return
         exchange = Exchange(self, route, correlation_id)
         self.flow.begin(exchange)
         if size_bytes > SMALL_REQUEST_BYTES:
@@ -150,6 +164,16 @@ class Connection(asyncio.BufferedProtocol):
         self._dispatcher.dispatch(exchange, request, route.handle, self._scheduler.context)
         if scheduling is RECORDS:
             self._remember_produce(frame, request, route)
+
+    def _identify(self, on_first_request: Callable[["Connection"], bool]) -> bool:
+        """Tell a node from a client; return whether the server keeps the connection."""
+        self.is_from_node = bool(NODE_CLIENT_ID.fullmatch(self.session.client_id or ""))
+        if not on_first_request(self):
+            return False
+        self._on_first_request = None
+        if self.is_from_node and isinstance(self._send_buffer, SocketSendBuffer):
+            self._send_buffer.refused_from = first_refused_descriptor(for_node=True)
+        return True
 
     def _handle_unsupported(self, frame: memoryview, start: RequestStart) -> None:
         """Answer an ApiVersions request of an unknown version; raise ProtocolError for others."""

@@ -90,6 +90,9 @@ if TYPE_CHECKING:
 
 MAX_CONNECTIONS = 100
 """Maximum number of connections, of nodes and clients together."""
+MAX_CLIENTS_IF_SHORT = 16
+"""Maximum number of connections that are not known to come from nodes, while only the descriptors
+for nodes and files are left."""
 READ_AHEAD_BYTES = 64 << 10
 """While a connection has twice as many unhandled bytes, nothing more is read from it."""
 IDLE_TIMEOUT_S = 60.0
@@ -183,11 +186,13 @@ class ControlServer:
         if self._is_closed:  # The event loop has accepted the connection just before.
             writer.transport.abort()
             return
-        is_short = writer.get_extra_info("socket").fileno() >= first_refused_descriptor()
-        if is_short or not self._make_room():
+        descriptor = writer.get_extra_info("socket").fileno()
+        lacks_descriptor = descriptor >= first_refused_descriptor(for_node=True)
+        is_short = descriptor >= first_refused_descriptor()
+        if lacks_descriptor or not self._make_room(is_short=is_short):
             reason = (
                 "too few file descriptors are left"
-                if is_short
+                if lacks_descriptor
                 else f"too many node connections (limit {MAX_CONNECTIONS})"
             )
             log.warning(
@@ -211,24 +216,25 @@ class ControlServer:
         del self._connections[task]
         writer.transport.abort()  # A task that was cancelled before it ran has not closed it.
 
-    def _make_room(self) -> bool:
+    def _make_room(self, *, is_short: bool) -> bool:
         """Close a client's connection, first a stranger's, if there are too many.
 
         Returns False if all belong to nodes.
         """
-        if len(self._connections) < MAX_CONNECTIONS:
-            return True
-        clients = (
+        clients = [
             task
             for task, access in self._connections.items()
             if not access.is_node and not task.cancelling()
-        )
+        ]
+        is_crowded = is_short and len(clients) >= MAX_CLIENTS_IF_SHORT
+        if len(self._connections) < MAX_CONNECTIONS and not is_crowded:
+            return True
         oldest = max(clients, key=lambda task: self._connections[task].is_stranger, default=None)
         if oldest is not None:
             log.warning(
                 "limit of %d connections to the control plane reached: closing the oldest one "
                 "that does not come from a node",
-                MAX_CONNECTIONS,
+                MAX_CLIENTS_IF_SHORT if is_crowded else MAX_CONNECTIONS,
             )
             oldest.cancel()
         return oldest is not None

@@ -1,4 +1,8 @@
-"""The port for clients: accepts connections, and limits their number, memory and time."""
+"""The port for clients: accepts connections, and limits their number, memory and time.
+
+The other nodes of a cluster use this port too, and clients must not keep them out. So a connection
+above the limits is *on probation* until its first request shows whether it comes from a node.
+"""
 
 import asyncio
 import errno
@@ -44,6 +48,11 @@ SHORT_FRAME_TIMEOUT_S = 5.0
 MAX_MEMORY_BYTES = 32 << 20
 """Memory of all connections for held requests and unsent responses. Above it, the connection that
 uses most is closed, so that other clients are not affected."""
+MAX_ON_PROBATION = 32
+"""A further connection on probation replaces the oldest one."""
+PROBATION_S = 5.0
+NODE_CONNECTIONS = 200
+"""The number of connections by which other nodes may exceed `max.connections`."""
 TRIM_EVERY_SWEEPS = 10
 CROWD = 1000
 """Number of closed connections after which a full garbage collection is worthwhile."""
@@ -67,7 +76,7 @@ class Server:
         self.dispatcher = Dispatcher(find_route_until(config.chapter))
         self.scheduler = Scheduler(loop, self._has_room)
         self.refused_from = first_refused_descriptor()
-        """The lowest file descriptor that is reserved for files: sockets must be below it."""
+        """The lowest file descriptor that is reserved: sockets of clients must be below it."""
         self.admission: Admission | None = None
         """None if no listener has TLS or SASL, not even that of the control port."""
         names = dict.fromkeys([*secure_listeners(config), control_listener(config)])
@@ -77,6 +86,8 @@ class Server:
             self.admission = admission.Admission(config, names, self.refused_from, secret)
         self._loop = loop
         self._connections: dict[Connection, None] = {}
+        self._on_probation: dict[Connection, float] = {}
+        """The connections on probation, each with the time at which it is refused."""
         self._memory_bytes = 0
         self._listeners: list[asyncio.Server] = []
         self._bound: dict[Address, str] = {}
@@ -155,6 +166,7 @@ class Server:
             self.buffers,
             self.refused_from,
             on_open=self._add,
+            on_first_request=self._end_probation,
             on_close=self._remove,
             on_memory=self._add_memory,
         )
@@ -169,23 +181,52 @@ class Server:
             # ACLs and the advertised address must not depend on how a client resolves localhost.
             session.peer_host = IPV4_LOOPBACK
             session.local_address = IPV4_LOOPBACK, session.local_address[1]
-        count, limit = len(self._connections), self.context.config.max_connections
+        config = self.context.config
+        count, limit = len(self._connections) - len(self._on_probation), config.max_connections
         has_descriptor = connection.descriptor < self.refused_from
         is_full = count >= limit or not has_descriptor
+        if is_full and self.admission is not None and self.admission.make_room(self._on_probation):
+            is_full = not has_descriptor
         if is_full and not (
-            self.admission is not None and self.admission.make_room() and has_descriptor
+            config.is_clustered and self._begin_probation(connection, count - limit)
         ):
-            reason = "max.connections" if count >= limit else "ulimit -n"
-            log.warning(
-                "rejected connection %s: %d connections are open, and %s allows no more",
-                connection.name,
-                count,
-                reason,
-            )
+            self._log_refusal(connection)
             return False
         self._connections[connection] = None
         self._most_connections = max(self._most_connections, count + 1)
         return True
+
+    def _begin_probation(self, connection: Connection, excess: int) -> bool:
+        """Return False if not even a node may have this connection."""
+        has_descriptor = connection.descriptor < first_refused_descriptor(for_node=True)
+        is_crowded = len(self._on_probation) >= MAX_ON_PROBATION or not has_descriptor
+        if is_crowded and self._on_probation:
+            self._refuse(next(iter(self._on_probation)))
+        if not has_descriptor or excess >= NODE_CONNECTIONS:
+            return False
+        self._on_probation[connection] = self._loop.time() + PROBATION_S
+        return True
+
+    def _end_probation(self, connection: Connection) -> bool:
+        """Return whether a connection may stay, at its first request."""
+        if connection.is_from_node:
+            self._on_probation.pop(connection, None)
+        elif connection in self._on_probation:
+            self._refuse(connection)
+        return connection in self._connections
+
+    def _refuse(self, connection: Connection) -> None:
+        self._remove(connection)
+        self._log_refusal(connection)
+        connection.abort()
+
+    def _log_refusal(self, connection: Connection) -> None:
+        log.warning(
+            "rejected connection %s: %d connections are open, and %s allows no more",
+            connection.name,
+            len(self._connections) - len(self._on_probation),
+            "max.connections" if connection.descriptor < self.refused_from else "ulimit -n",
+        )
 
     def count_connections(self) -> Mapping[str, int]:
         """Return the number of open connections of each listener that has some."""
@@ -197,6 +238,7 @@ class Server:
 
     def _remove(self, connection: Connection) -> None:
         self._connections.pop(connection, None)
+        self._on_probation.pop(connection, None)
 
     def _has_room(self, more_bytes: int) -> bool:
         """Keep far from the limit: fairness is no reason to close a connection."""
@@ -219,6 +261,8 @@ class Server:
         frame_timeout_s = SHORT_FRAME_TIMEOUT_S if self.buffers.is_short else FRAME_TIMEOUT_S
         for connection in list(self._connections):
             connection.close_if_overdue(now, max_idle_s, frame_timeout_s)
+        for connection in [each for each, end_s in self._on_probation.items() if end_s < now]:
+            self._refuse(connection)
         blocked = {each.descriptor: each for each in self._connections if each.is_blocked}
         for descriptor in closed_peers(blocked):
             blocked[descriptor].cancel_blocking_request()

@@ -7,7 +7,7 @@ oldest.
 
 import secrets
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Final, Protocol
 
 from ...protocol.api import ApiKey
@@ -107,11 +107,12 @@ class Admission:
             if not self._waiting[host]:
                 del self._waiting[host]
 
-    def make_room(self) -> bool:
-        """Close an unauthenticated connection; return whether there was one."""
-        if not self._waiting:
+    def make_room(self, spared: Container[object] = ()) -> bool:
+        """Close an unauthenticated connection that is not `spared`; return whether there is one."""
+        by_host = sorted(self._waiting.values(), key=len, reverse=True)
+        oldest = next((each for of_host in by_host for each in of_host if each not in spared), None)
+        if oldest is None:
             return False
-        oldest = next(iter(max(self._waiting.values(), key=len)))
         self.leave(oldest)
         oldest.fail("it is not authenticated yet, and a new connection needs its place")
         return True

@@ -372,7 +372,7 @@ def test_without_a_free_descriptor_only_the_full_connection_closes(run, content)
         send_buffer = pair.send_buffer
         if isinstance(send_buffer, TransportSendBuffer):
             return  # It needs no duplicate.
-        send_buffer._refused_from = 0  # every file descriptor is too high
+        send_buffer.refused_from = 0  # every file descriptor is too high
         send_buffer.send([content])
         assert send_buffer.size_bytes == 0
         await pair.until(lambda: pair.sender.is_lost)

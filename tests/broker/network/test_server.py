@@ -3,18 +3,28 @@
 import asyncio
 import gc
 import weakref
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from unittest.mock import call, patch
 
 import pytest
 
 from minikafka.broker.network import server as server_module
-from minikafka.broker.network.server import SWEEP_INTERVAL_S, TRIM_EVERY_SWEEPS
+from minikafka.broker.network.server import (
+    MAX_ON_PROBATION,
+    PROBATION_S,
+    SWEEP_INTERVAL_S,
+    TRIM_EVERY_SWEEPS,
+)
 from minikafka.broker.runtime import process
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.fetch import FetchRequest
 from minikafka.protocol.api.produce import ProduceRequest
+from minikafka.transport.connector import Connector
+from minikafka.transport.errors import CannotConnect
 
+from ...sim.three_nodes import ThreeNodes
 from ...support.parts import parts_of
 from ...support.waiting import until
 from ..in_process import (
@@ -215,3 +225,25 @@ async def test_a_large_waiting_request_counts_as_memory(tmp_path: Path) -> None:
 def lines_of(caplog: pytest.LogCaptureFixture) -> list[str]:
     """Return the log lines from level INFO on."""
     return [each.getMessage() for each in caplog.records if each.levelname != "DEBUG"]
+
+
+def test_above_the_limit_only_a_node_may_stay() -> None:
+    async def test(nodes: ThreeNodes) -> None:
+        host, server = nodes.machine(1).host, parts_of(nodes.machine(1).node).server
+        connect = partial(Connector().connect, host, 9092)
+        held = []
+        with suppress(CannotConnect):
+            while len(held) <= 20:
+                held.append(await connect(client_id="leaky"))
+        assert len(server._connections) == 20
+        node = await connect(client_id="broker-2-fetcher")
+        silent = [await asyncio.open_connection(host, 9092) for _ in range(MAX_ON_PROBATION + 3)]
+        await asyncio.sleep(1)
+        assert len(server._connections) == 21 + MAX_ON_PROBATION
+        await asyncio.sleep(PROBATION_S + SWEEP_INTERVAL_S)
+        assert len(server._connections) == 21
+        assert not any(each.is_closed for each in (node, *held))
+        for each in (node, *held, *(writer for _, writer in silent)):
+            each.close()
+
+    ThreeNodes(max_connections=20).run(test)
