@@ -2,7 +2,9 @@
 
 from .client.serializers import (
     json_deserializer,
+    json_deserializer_for,
     json_serializer,
+    json_serializer_for,
     msgpack_deserializer,
     msgpack_serializer,
     pure,
@@ -12,7 +14,9 @@ from .client.serializers import (
 
 __all__ = [
     "json_deserializer",
+    "json_deserializer_for",
     "json_serializer",
+    "json_serializer_for",
     "msgpack_deserializer",
     "msgpack_serializer",
     "pure",

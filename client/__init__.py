@@ -6,6 +6,7 @@ client                                       what all but the worker share: conn
 feed                                         the private interface from a worker to its consumer
 copies                                       writes jobs and dead letters, whatever codec and clock
 errors, record, serializers                  their exceptions and data
+conversion                                   converts typed values to JSON and back
 reading                                      reads a known range of offsets
 finite_consumer                              reads to the end, also beside an open transaction
 node_events                                  merges the recent events of all nodes by time

@@ -16,13 +16,20 @@ record until the program seeks past it.
 import functools
 import json
 from collections.abc import Callable
-from typing import Any, Final, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar, cast, overload
 
 import msgpack
 
+from .conversion import Conversion
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeForm
+
 __all__ = [
     "json_deserializer",
+    "json_deserializer_for",
     "json_serializer",
+    "json_serializer_for",
     "msgpack_deserializer",
     "msgpack_serializer",
     "pure",
@@ -32,6 +39,7 @@ __all__ = [
 
 P = ParamSpec("P")
 Result = TypeVar("Result")
+T = TypeVar("T")
 
 
 def utf8_serializer(text: str) -> bytes:
@@ -72,6 +80,49 @@ def json_deserializer(data: bytes) -> Any:
         return json.loads(data)
     except (ValueError, RecursionError) as error:
         raise ValueError(f"invalid JSON: {error}") from error
+
+
+@overload
+def json_serializer_for(kind: type[T], /) -> Callable[[T], bytes]: ...
+@overload
+def json_serializer_for(kind: "TypeForm[T]", /) -> Callable[[T], bytes]: ...
+def json_serializer_for(kind: Any, /) -> Callable[[Any], bytes]:
+    """Return a serializer that writes values of a type as JSON.
+
+    The type is any that pydantic knows, such as a dataclass, a model or `list[UUID]`; others raise
+    TypeError. The serializer raises TypeError, and names the field, unless `json_deserializer_for`
+    would return an equal value. A `datetime` keeps its instant and its offset, but not its zone.
+    """
+    encode = _conversion_of(kind).encode
+
+    def serialize(value: object) -> bytes:
+        return encode(value, "value")[0]
+
+    return pure(serialize)
+
+
+@overload
+def json_deserializer_for(kind: type[T], /) -> Callable[[bytes], T]: ...
+@overload
+def json_deserializer_for(kind: "TypeForm[T]", /) -> Callable[[bytes], T]: ...
+def json_deserializer_for(kind: Any, /) -> Callable[[bytes], Any]:
+    """Return a deserializer that reads JSON as a value of a type, as `json_serializer_for` takes.
+
+    It validates each record, and raises ValueError with the first field that does not fit.
+    """
+    decode = _conversion_of(kind).decode
+
+    def deserialize(data: bytes) -> object:
+        return decode(data, "value")
+
+    return pure(deserialize)
+
+
+def _conversion_of(kind: object) -> Conversion:
+    try:
+        return Conversion(kind)
+    except NameError as error:
+        raise TypeError(f"{kind!r} needs the name {error.name!r}: define that first") from None
 
 
 def msgpack_serializer(value: Any) -> bytes:

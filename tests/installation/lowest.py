@@ -8,8 +8,10 @@ import os
 import subprocess
 import sys
 import tempfile
+from decimal import Decimal
 from pathlib import Path
 from urllib.request import ProxyHandler, build_opener
+from uuid import UUID
 
 MINIKAFKA = str(Path(sys.executable).with_name("minikafka"))
 TIMEOUT_S = 60
@@ -94,6 +96,14 @@ def check_registry() -> None:
         assert schema.encoder()(json.loads(expected)) == payload
 
 
+def check_typed_values() -> None:
+    """pydantic."""
+    from minikafka.serializers import json_deserializer_for, json_serializer_for
+
+    kind, value = dict[UUID, set[Decimal]], {UUID(int=7): {Decimal("1.10")}}
+    assert json_deserializer_for(kind)(json_serializer_for(kind)(value)) == value
+
+
 def check_drawing(directory: str) -> None:
     """matplotlib, and rich, which needs a terminal."""
     history, picture = Path(directory, "history.jsonl"), Path(directory, "found.png")
@@ -117,5 +127,6 @@ if __name__ == "__main__":
         check_node(f"{scratch}/data")
         check_security()
         check_registry()
+        check_typed_values()
         check_drawing(scratch)
     print("minikafka works with the lowest versions")
