@@ -7,7 +7,8 @@ fault N times in a row, on a cluster of its own; MINIKAFKA_CHAOS_MINUTES=N takes
 one cluster for so long. Each test prints one line of figures.
 
 Disks are replaced in a test of their own: two with --long, and with MINIKAFKA_CHAOS each of the
-three twice, in both flush modes.
+three twice, in both flush modes. With --long, pairs of faults also overlap, as MINIKAFKA_SEED
+determines.
 """
 
 import logging
@@ -20,11 +21,13 @@ from random import Random
 import pytest
 
 from ..support import effort
+from ..support.commands import run_process
 from . import cluster_faults
 from .cluster_faults import Fault
 from .cluster_trial import ClusterTrial
+from .overlapping_faults import PAIRS, overlap
 from .rare_faults import RARE_FAULTS, do_without, replace_disk
-from .transaction_trial import TransactionTrial
+from .transaction_trial import MixedTrial, TransactionTrial
 
 FAULTS = {**cluster_faults.FAULTS, **RARE_FAULTS}
 ROUNDS = int(os.environ.get("MINIKAFKA_CHAOS", "0"))
@@ -92,3 +95,19 @@ def test_a_cluster_outlives_its_disks(tmp_path, tell, flush):
         faults = trial.finish()
     tell(f"--flush {flush}, {len(replaced)} disks replaced: {trial.figures()}, {len(faults)} lost")
     assert not faults, faults[:10]
+
+
+@pytest.mark.long
+def test_overlapping_faults_under_mixed_load_leave_a_valid_history(tmp_path, tell):
+    random = Random(effort.seed())
+    with MixedTrial(tmp_path) as trial:
+        for pair in random.sample(PAIRS, len(PAIRS)):
+            trial.suffer(partial(overlap, pair, random))
+        faults = trial.finish()
+    tell(
+        f"seed {effort.seed()}, {len(PAIRS)} pairs of faults: {trial.figures()}, "
+        f"all clients continued within {trial.slowest_s:.1f} s"
+    )
+    assert not faults, faults[:10]
+    checked = run_process("check", str(tmp_path / "history.jsonl"), "--drained")
+    assert checked.status == 0, checked

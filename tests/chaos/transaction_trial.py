@@ -74,3 +74,26 @@ class TransactionTrial(ClusterTrial):
         # The followers may not have the last record yet: that a copier has left its group.
         self.load.wait(lambda: not self.differing_partitions())
         return faults
+
+
+class MixedTrial(TransactionTrial):
+    """Transactions run beside the producers, committers and witnesses of a `ClusterTrial`."""
+
+    topic = ClusterTrial.topic
+    compared_topics = (*{*ClusterTrial.compared_topics, *TransactionTrial.compared_topics},)
+    producers = ClusterTrial.producers
+
+    def figures(self) -> str:
+        """Return what was done, in a few words."""
+        return f"{ClusterTrial.figures(self)}, {super().figures()}"
+
+    def _create_topics(self) -> None:
+        ClusterTrial._create_topics(self)
+        super()._create_topics()
+
+    def _begin_work(self) -> None:
+        ClusterTrial._begin_work(self)
+        super()._begin_work()
+
+    def _faults(self) -> Sequence[object]:
+        return [*ClusterTrial._faults(self), *super()._faults()]
