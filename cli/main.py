@@ -83,6 +83,7 @@ FAMILIAR_COMMANDS: Final = {
     **{name: f"topic {name}" for name in ("create", "list", "describe", "delete")},
 }
 """Commands that newcomers try, and the ones that they need."""
+COMPLETION_VARIABLE: Final = "_MINIKAFKA_COMPLETE"
 DISK_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 """Errors of a write to stdout when the disk is full or broken."""
 
@@ -196,6 +197,11 @@ def run(arguments: Sequence[str] | None = None, run_node: object = None) -> int:
     Tests pass `run_node`, which replaces `broker/node/node_process.py::run` in `minikafka serve`.
     """
     try:
+        if os.environ.get(COMPLETION_VARIABLE):
+            from .terminal.shells import answer
+
+            click.echo(answer(cli, COMPLETION_VARIABLE).encode())
+            return DONE
         # On Windows, click would replace an argument such as "*" by the names of files.
         return cli.main(
             arguments, "minikafka", standalone_mode=False, windows_expand_args=False, obj=run_node

@@ -15,7 +15,8 @@ import click
 from click.core import ParameterSource
 
 from ..hosting.installation import how_to_install
-from ..hosting.system.terminal import shell_join, shell_quote
+from ..hosting.shell_command import shell_command
+from ..hosting.system.terminal import shell_join
 from ..tutorials.checker.files import FILES
 from ..tutorials.checks.check import check as run_checks
 from ..tutorials.checks.missing import Missing
@@ -111,7 +112,7 @@ def start(chapter: int, output: Path, force: bool, exercise: bool) -> None:
             if force:
                 output.unlink(missing_ok=True)
             click.echo(prepare(output, chapter))
-            click.echo(f"Test it: minikafka tutorial check {chapter} {shell_quote(str(output))}")
+            click.echo(f"Test it: {shell_command('minikafka tutorial check', chapter, output)}")
             return
         with output.open("w" if force else "x", encoding="utf-8") as file:
             file.write(text)
@@ -128,7 +129,7 @@ def start(chapter: int, output: Path, force: bool, exercise: bool) -> None:
         raise Failure(f"cannot write {output}: {error.strerror}") from error
     click.echo(sentence)
     if RUNS_FROM <= chapter <= CHAPTERS[-1]:
-        click.echo(f"Start it: python {shell_quote(str(output))} 9092")
+        click.echo(f"Start it: {shell_command('python', output, 9092)}")
 
 
 @tutorial.command()

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 
 from ..client.admin import ConfigResource, NewTopic
 from ..client.administration.side_topics import CONFIG_REFUSED
+from ..hosting.shell_command import shell_command
 from ..protocol.errors import KafkaError
 from .options import Options, needed_to_accept, needed_to_keep
 from .run import CopyFailed, Run
@@ -35,10 +36,11 @@ async def warn_of_retention(run: Run, options: Mapping[str, Options]) -> None:
     for name, present in (await run.destination.options_of(options)).items():
         if needed := needed_to_keep(options[name], present):
             has = " and ".join(f"{key}={present[key]}" for key in needed)
-            changes = " ".join(f"-c {key}={value}" for key, value in needed.items())
+            changes = [word for key in needed for word in ("-c", f"{key}={needed[key]}")]
+            alter = shell_command("minikafka topic alter", name, options=changes)
             run.warn(
                 f"topic {name} has {has} at the destination, which deletes records that the "
-                f"source keeps: to keep them, run `minikafka topic alter {name} {changes}` there"
+                f"source keeps: to keep them, run `{alter}` there"
             )
 
 

@@ -1,6 +1,5 @@
 """Copies the offsets of groups, so that each continues at the same record."""
 
-import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -10,6 +9,7 @@ from ..client.administration.remedy import Remedy, naming
 from ..client.network.requests import EARLIEST, LATEST
 from ..client.record import OffsetAndMetadata
 from ..client.work.partitions import finished
+from ..hosting.shell_command import shell_command
 from ..protocol.acl_command import grant
 from ..protocol.errors import ErrorCode, KafkaError
 from ..protocol.topic_partition import TopicPartition
@@ -97,11 +97,12 @@ async def _warn_of_skipped(
     for topic in sorted({name.topic for name in offsets}):
         for name in (each for each in existing if each.topic == topic and each in copies):
             if await _skips(run, name, copies[name], offsets.get(name), existing[name].offset):
+                options = "--topic", topic, "--to", "beginning"
+                reset = shell_command("minikafka group reset-offsets", group.name, options=options)
                 run.warn(
                     f"group {group.name!r} is further ahead in {topic} at the destination than at "
                     "the source, so it will skip records. Unless it has processed them there, run "
-                    f"`minikafka group reset-offsets {shlex.quote(group.name)} --topic {topic} "
-                    "--to beginning` at the destination, and copy again to set its offsets"
+                    f"`{reset}` at the destination, and copy again to set its offsets"
                 )
                 break
 

@@ -21,6 +21,7 @@ from ..client.network.requests import EARLIEST, LATEST, NO_OFFSET
 from ..client.reading import read_range
 from ..client.work.dead_letters.resend_log import LOG_SUFFIX
 from ..client.work.shares.group import TOPIC as DEAD_LETTER_OPTION
+from ..hosting.shell_command import shell_command
 from ..protocol.claims import is_task_name
 from ..protocol.errors import KafkaError
 from ..protocol.topic_partition import TopicPartition
@@ -85,10 +86,11 @@ async def _check_options(run: Run, group: str, own: Mapping[str, str]) -> None:
     if not own:
         return
     [there] = (await run.destination.describe_configs([ConfigResource.group(group)])).values()
-    if changes := [f"-c {e}={own[e]}" for e in own if e in there and there[e].value != own[e]]:
+    if changed := [e for e in own if e in there and there[e].value != own[e]]:
+        changes = [word for each in changed for word in ("-c", f"{each}={own[each]}")]
+        command = shell_command("minikafka group config", group, options=changes)
         run.lacks(
-            f"the options of group {group!r} were not copied: run `minikafka group config {group} "
-            f"{' '.join(changes)}` at the destination",
+            f"the options of group {group!r} were not copied: run `{command}` at the destination",
             is_usual=True,
         )
 

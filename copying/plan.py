@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from ..client.administration.permissions import if_allowed
 from ..client.delay.steps import delay_topic_of
+from ..hosting.shell_command import shell_command
 from ..protocol.claims import is_task_name
 from ..protocol.topic_partition import TopicPartition
 from ..tasks.formats.names import owned_by, queue_name
@@ -42,7 +43,7 @@ async def _is_plain_copy(run: Run, topic: str) -> bool:
     if saved:
         run.lacks(
             f"continued an earlier version's copy of {topic}, which lacks the queue's "
-            "delayed jobs and state: to copy the whole queue, first run `minikafka queue delete "
-            f"{queue_name(topic)}` at the destination"
+            "delayed jobs and state: to copy the whole queue, first run "
+            f"`{shell_command('minikafka queue delete', queue_name(topic))}` at the destination"
         )
     return bool(saved)

@@ -10,6 +10,7 @@ from django.apps import apps
 from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections, transaction
 from django.db.backends.base.base import BaseDatabaseWrapper
 
+from ..hosting.shell_command import shell_command
 from ..tasks.outbox.connection_thread import current_connection_thread
 from ..tasks.outbox.database import MYSQL, TABLE, Database, Execute, Result, first_value
 
@@ -41,8 +42,8 @@ class DjangoDatabase(Database):
         for each in alias, *independent:
             if each not in connections:
                 raise ValueError(f"the setting DATABASES has no {each!r}")
-        option = "" if alias == DEFAULT_DB_ALIAS else f" --database {alias}"
-        self.how_to_create = f"run `manage.py migrate{option}`"
+        options = () if alias == DEFAULT_DB_ALIAS else ("--database", alias)
+        self.how_to_create = f"run `{shell_command('manage.py migrate', options=options)}`"
         self.backend = backend
         self.name = backend if alias == DEFAULT_DB_ALIAS else f"{backend}.{alias}"
         self.vendor = connections[alias].vendor

@@ -1,14 +1,14 @@
-"""Writes the `minikafka acl add` command that would allow what a broker has denied. PURE.
+"""The options of the `minikafka acl add` that would allow what a broker has denied. PURE.
 
 Clients choose the names in it, and an operator pastes it into a shell. So the command must be one
 line, do nothing else, and allow no more than it seems to.
 """
 
-import shlex
 from collections.abc import Iterable, Sequence
 
 from .acls import EVERY_USER, WILDCARD, AclOperation, ResourceType
 
+ACL_ADD = "minikafka acl add"
 MAX_NAME_CHARACTERS = 256
 _POWERSHELL_QUOTES = frozenset("\u2018\u2019\u201a\u201b")
 """In PowerShell, these can end an argument although it is in single quotes."""
@@ -30,8 +30,8 @@ def grant(*flags: str, **options: str | Iterable[str] | None) -> Grant:
     return arguments
 
 
-def grant_command(principal: str, arguments: Grant) -> str | None:
-    """Return the command that gives a principal a grant.
+def grant_options(principal: str, arguments: Grant) -> list[str] | None:
+    """Return the options of the command that gives a principal a grant.
 
     Returns None if a name is empty, too long or not printable, or would not be taken literally.
     """
@@ -40,20 +40,20 @@ def grant_command(principal: str, arguments: Grant) -> str | None:
     user = principal.removeprefix("User:")
     is_user = user not in ("", principal) and not user.startswith("User:")
     who = ["--user", user] if is_user else ["--principal", principal]
-    return shlex.join(["minikafka", "acl", "add", *who, *arguments])
+    return [*who, *arguments]
 
 
-def allow_command(
+def allow_options(
     principal: str, operation: AclOperation, resource_type: ResourceType, name: str
-) -> str | None:
-    """Return the command that allows one operation on a resource; None as for `grant_command`."""
+) -> list[str] | None:
+    """Return the options that allow one operation on a resource; None as for `grant_options`."""
     if resource_type == ResourceType.CLUSTER:
         resource = ["--cluster"]
     elif resource_type in _WITH_OPTION:
         resource = [f"--{resource_type}", name]
     else:
         return None
-    return grant_command(principal, ["--operation", operation, *resource])
+    return grant_options(principal, ["--operation", operation, *resource])
 
 
 def _is_safe(name: str) -> bool:

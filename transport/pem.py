@@ -10,6 +10,7 @@ import ssl
 import textwrap
 from typing import Final
 
+from ..hosting.shell_command import shell_command
 from ..hosting.system.secret_file import secret_file
 
 MAX_FILE_BYTES: Final = 16 << 20
@@ -24,20 +25,22 @@ def read_pem(path: str | os.PathLike[str]) -> str:
         raise ValueError("an option for the path of a PEM file contains the text of that file")
     data = read_file(path)
     if data.startswith(_JKS):
+        options = "-srckeystore", path, "-destkeystore", "store.p12", "-deststoretype", "PKCS12"
         raise ValueError(
-            f"{path} is a JKS store, but only PEM is supported: convert it with `keytool "
-            f"-importkeystore -srckeystore {path} -destkeystore store.p12 -deststoretype PKCS12` "
+            f"{path} is a JKS store, but only PEM is supported: convert it with "
+            f"`{shell_command('keytool -importkeystore', options=options)}` "
             "and `openssl pkcs12 -in store.p12 -out store.pem`"
         )
     if _PKCS12.match(data):
+        command = shell_command("openssl pkcs12", options=("-in", path, "-out", "store.pem"))
         raise ValueError(
-            f"{path} is a PKCS#12 store, but only PEM is supported: convert it with "
-            f"`openssl pkcs12 -in {path} -out store.pem`"
+            f"{path} is a PKCS#12 store, but only PEM is supported: convert it with `{command}`"
         )
     if data.startswith((b"\x30\x81", b"\x30\x82")):
+        options = "-inform", "DER", "-in", path, "-out", "file.pem"
         raise ValueError(
             f"{path} is in DER, but only PEM is supported: convert it with "
-            f"`openssl x509 -inform DER -in {path} -out file.pem` (for a key: `openssl pkey`)"
+            f"`{shell_command('openssl x509', options=options)}` (for a key: `openssl pkey`)"
         )
     return decode(data)
 

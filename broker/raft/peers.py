@@ -18,6 +18,7 @@ from functools import partial
 from random import Random
 from typing import Any, Final, TypeVar
 
+from ...hosting.shell_command import shell_command
 from ...protocol.control import (
     AlterPartition,
     Forward,
@@ -343,11 +344,11 @@ class Peers:
     async def _get_voters(self, link: Link, address: str, timeout_ms: int) -> Voters:
         response = await link.get_voters(timeout_ms)
         if not response.voters:
+            options = "--node-id", response.node_id, "--voters", f"{response.node_id}@{address}"
             raise WrongPeer(
                 f"{link} belongs to a standalone node, which does not accept other nodes: "
                 f"restart node {response.node_id} with --voters (it can be the only voter), as in "
-                f"`minikafka serve --node-id {response.node_id} --voters "
-                f"{response.node_id}@{address}`, and keep its other options"
+                f"`{shell_command('minikafka serve', options=options)}`, and keep its other options"
             )
         return response
 

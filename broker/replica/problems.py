@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from os.path import basename
 
+from ...hosting.shell_command import shell_command
 from ...protocol.control import StorageReport
 from ..log.log import Log
 from .manager import ReplicaManager
@@ -28,7 +29,7 @@ def describe_damage(log: Log, obstacle: str = "the node has not repaired that ye
         f"partition {basename(log.directory)} is damaged: {log.describe_damage()}, and {obstacle}. "
         "Start all other replicas, and reassign the partition if one cannot return. "
         "To give up records that none of them has, stop the node and see "
-        f"`minikafka log repair --skip --dry-run {log.directory}`"
+        f"`{shell_command('minikafka log repair --skip --dry-run', log.directory)}`"
     )
 
 

@@ -15,7 +15,8 @@ import logging
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable
 
-from ...protocol.acl_command import allow_command
+from ...hosting.shell_command import shell_command
+from ...protocol.acl_command import ACL_ADD, allow_options
 from ...protocol.acls import CLUSTER_NAME, AclOperation, ResourceType
 from ...protocol.errors import ErrorCode
 from ..config.options import shown
@@ -71,7 +72,8 @@ class Denials:
         if not principal:
             advice = "a node of an earlier release forwarded the request: upgrade that node"
         elif self._has_acls:
-            command = allow_command(principal, operation, resource_type, name)
+            options = allow_options(principal, operation, resource_type, name)
+            command = options and shell_command(ACL_ADD, options=options)
             advice = f"to allow it: {command}" if command else "see `minikafka acl add --help`"
         else:
             advice = "only nodes and the principals in super.users may do this"

@@ -23,6 +23,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
+from ...hosting.shell_command import shell_command
 from ..config.options import ConfigError
 from ..log.files import Files, StorageError
 from ..runtime.process import WallClock
@@ -106,8 +107,9 @@ class SecurityDirectory:
     def advice(self, hosts: Collection[str]) -> str:
         """Say how this node gets its files from the cluster's authority."""
         # Without --authority, the command could create a second one, which no other node trusts.
+        options = "--authority", "AUTHORITY", "--to", "DIR"
         return (
-            f"run `minikafka certificate {' '.join(hosts)} --authority AUTHORITY --to DIR`, and "
+            f"run `{shell_command('minikafka certificate', *hosts, options=options)}`, and "
             f"copy the files in DIR to {self.path}. AUTHORITY is the directory with the cluster's "
             "ca.key; only for a new cluster, choose a new directory"
         )

@@ -30,13 +30,13 @@ from ...client.cluster import Cluster
 from ...client.errors import AuthenticationFailed, KafkaError, WrongSecurityProtocol
 from ...client.options.config import parse_servers
 from ...hosting.installation import how_to_install
+from ...hosting.shell_command import shell_command
 from ...hosting.system.sockets import (
     SOCKETS_ARE_FILES,
     SUPPORTS_UVLOOP,
     descriptor_limits,
     raise_descriptor_limit,
 )
-from ...hosting.system.terminal import shell_quote
 from ...protocol.api import api_name, request_class
 from ...protocol.api.metadata import MetadataRequest, MetadataResponse
 from ...protocol.api.produce import ProduceRequest
@@ -253,7 +253,7 @@ def _files_of_root(data_dir: str) -> Iterator[Finding]:
         yield warn(
             "owner",
             f"files that belong to root, not to the node's user: {len(paths)}, such as {paths[0]}; "
-            f"run `chown -R {owner[0]}:{owner[1]} {shell_quote(data_dir)}`",
+            f"run `{shell_command(f'chown -R {owner[0]}:{owner[1]}', data_dir)}`",
         )
 
 

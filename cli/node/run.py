@@ -25,6 +25,7 @@ import click
 
 from ...broker.config.addresses import LAST_PORT
 from ...broker.config.broker import MAX_INT32
+from ...hosting.shell_command import shell_command
 from ...hosting.system.processes import find_program, running_command, shell_status
 from ...hosting.system.signals import (
     END_SIGNALS,
@@ -221,7 +222,10 @@ def check_command(name: str) -> None:
     if os.access(name, os.X_OK):  # Windows goes by the ending of the name.
         raise CannotRun(f"cannot run {name}: it is not a program; put its interpreter in front")
     # For example ./gradlew, committed on Windows.
-    raise CannotRun(f"cannot run {name}: Permission denied; `chmod +x {name}` makes it executable")
+    raise CannotRun(
+        f"cannot run {name}: Permission denied; "
+        f"`{shell_command('chmod +x', name)}` makes it executable"
+    )
 
 
 def parse_topic(text: str) -> tuple[str, int | None]:

@@ -40,6 +40,7 @@ from ...broker.security.directory import SecurityDirectory
 from ...broker.security.exposure import check_membership
 from ...broker.security.listeners import MECHANISMS
 from ...broker.security.users import is_accepted, read_name_and_password
+from ...hosting.shell_command import shell_command
 from ...hosting.system.sockets import interface_addresses
 from ...hosting.system.terminal import shell_export, shell_quote
 from ...transport.addresses import EVERY_INTERFACE, format_address
@@ -139,12 +140,13 @@ class SecuredNode:
         compared, before = (self._password, dict(image.users.get(self._user, {}))), self._checked
         self._checked = compared
         if compared != before and not is_accepted(image, self._user, self._password):
+            secret_file = self.config.cluster_secret_file
+            options = "--to", self.files.path, "--cluster-secret-file", secret_file
             log.warning(
                 "the settings in %s do not work, because user %s is deleted or has another "
-                "password than in %s: copy the current file there, or set a new password with "
-                "`minikafka user add %s --to %s --cluster-secret-file %s`",
+                "password than in %s: copy the current file there, or set a new password with `%s`",
                 *(self.files.client_properties, self._user, self.config.sasl_first_user_file),
-                *(self._user, self.files.path, self.config.cluster_secret_file),
+                shell_command("minikafka user add", self._user, options=options),
             )
 
     def _certify(self) -> None:

@@ -24,6 +24,7 @@ from ...client.produce.in_flight import InFlight
 from ...client.producer import MAX_REQUEST_BYTES, Acks, CompressionName, Producer
 from ...client.record import ProducerRecord
 from ...hosting.printable import printable
+from ...hosting.shell_command import shell_command
 from ...hosting.system.terminal import shell_quote
 from ...protocol.errors import ErrorCode, error_class
 from .. import command
@@ -357,7 +358,8 @@ def _remedy_for_input(topic: str, file: str | None, extra: Sequence[str]) -> str
     text = " ".join(extra if file is None else [file, *extra])
     if file is not None or os.path.exists(text):
         return f"to read a file, use --file {shell_quote(text)}"
-    return f"to write a record, use echo {shell_quote(text)} | minikafka produce {topic}"
+    produce = shell_command("minikafka produce", topic)
+    return f"to write a record, use echo {shell_quote(text)} | {produce}"
 
 
 def _header(text: str) -> tuple[str, bytes]:

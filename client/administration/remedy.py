@@ -13,7 +13,8 @@ from collections.abc import Generator
 from contextlib import contextmanager
 from typing import Final
 
-from ...protocol.acl_command import Grant, grant_command
+from ...hosting.shell_command import shell_command
+from ...protocol.acl_command import ACL_ADD, Grant, grant_options
 from ...protocol.errors import KafkaError
 from ...transport.connector import Connector
 from .permissions import is_denial
@@ -35,8 +36,9 @@ class Remedy:
 
     def __str__(self) -> str:
         """Return the end of an error message; it points to the broker's log if it has no grant."""
-        commands = [grant_command(self._principal, each) for each in self._grants]
-        line = " && ".join(filter(None, commands)) if all(commands) else ""
+        options = [grant_options(self._principal, each) for each in self._grants]
+        commands = (shell_command(ACL_ADD, options=each) for each in options if each)
+        line = " && ".join(commands) if all(options) else ""
         return f"{TO_ALLOW}{self._case}: {line or SEE_LOG}"
 
 

@@ -10,7 +10,8 @@ import pytest
 from minikafka import Acl, AclFilter, sync
 from minikafka.broker.config.broker import STANDARD_AUTHORIZER
 from minikafka.client.delay.steps import PREFIX
-from minikafka.protocol.acl_command import allow_command
+from minikafka.hosting.shell_command import shell_command
+from minikafka.protocol.acl_command import ACL_ADD, allow_options
 from minikafka.protocol.acls import AclOperation, ResourceType
 from minikafka.testing.broker import Broker
 
@@ -133,7 +134,8 @@ def test_options_that_do_not_fit_are_wrong_usage(minikafka: Command, line: str, 
 def test_the_command_of_a_denial_allows_exactly_that(
     acl, principal, operation, resource_type, name
 ):
-    line = allow_command(principal, AclOperation(operation), ResourceType(resource_type), name)
+    options = allow_options(principal, AclOperation(operation), ResourceType(resource_type), name)
+    line = shell_command(ACL_ADD, options=options)
     # The arguments, as a shell passes them.
     script = f"minikafka() {{ printf '%s\\n' \"$@\"; }}; {line}"
     arguments = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True)
@@ -153,4 +155,4 @@ def test_the_command_of_a_denial_allows_exactly_that(
     ],
 )
 def test_there_is_no_command_that_would_allow_more_or_spoil_the_log(principal, name) -> None:
-    assert allow_command(principal, AclOperation.READ, ResourceType.GROUP, name) is None
+    assert allow_options(principal, AclOperation.READ, ResourceType.GROUP, name) is None
