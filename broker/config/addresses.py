@@ -41,6 +41,17 @@ LAST_PORT = 65_535
 PLAINTEXT: Final = "PLAINTEXT"
 """The default security protocol. The listener that --listen opens has the name of its protocol."""
 _LISTENER = re.compile(r"([\w.-]+)://(\[[^\]]+\]|[^:\[\]]*):(\d{1,5})", re.ASCII)
+_PROTECTING_OPTIONS = (
+    "ssl.keystore.location",
+    "ssl.keystore.key",
+    "ssl.truststore.location",
+    "ssl.truststore.certificates",
+    "ssl.client.auth",
+    "sasl.enabled.mechanisms",
+    "sasl.first.user.file",
+    "sasl.jaas.config",
+)
+"""Options whose author expects a listener with TLS or SASL."""
 _REPLACED_OPTIONS = {
     "listen": "listeners",
     "advertise": "advertised.listeners",
@@ -307,30 +318,29 @@ def check_listeners(config: BrokerConfig) -> None:
         )
     names = [each.name for each in (*client_listeners(config), *_bound_listeners(config))]
     names += _controller_names(config)
-    for name in names:
-        security_protocol(config, name)
+    _check_security_is_used(config, {name: security_protocol(config, name) for name in names})
     for each in config.listener_options:
         if not any(each.is_for(name, each.mechanism) for name in names):
             log.warning("option %s has no effect: there is no such listener", each.full_name)
-    _warn_of_unused_security(config, {security_protocol(config, name) for name in names})
     inter_broker_listener(config)
     advertised_addresses(config)
 
 
-def _warn_of_unused_security(config: BrokerConfig, protocols: set[str]) -> None:
+def _check_security_is_used(config: BrokerConfig, protocols: Mapping[str, str]) -> None:
     """A listener without a protocol is PLAINTEXT, so one missing or mistyped name opens it."""
-    for option, is_set, part in (
-        ("ssl.keystore.location", config.ssl_keystore_location, "SSL"),
-        ("ssl.keystore.key", config.ssl_keystore_key.text, "SSL"),
-        ("sasl.first.user.file", config.sasl_first_user_file, "SASL"),
-        ("sasl.jaas.config", config.sasl_jaas_config.text, "SASL"),
-    ):
-        if is_set and not any(part in each for each in protocols):
-            log.warning(
-                "INSECURE: option %s has no effect, because no listener uses %s: "
-                "check listeners and listener.security.protocol.map",
-                option,
-                part,
+    general = [(name, name, text, list(protocols)) for name, text in config.texts_set().items()]
+    of_listeners = [
+        (e.full_name, e.name, e.value, [name for name in protocols if e.is_for(name, e.mechanism)])
+        for e in config.listener_options
+    ]
+    for full_name, name, value, listeners in (*general, *of_listeners):
+        part = name.partition(".")[0].upper()
+        is_set = name in _PROTECTING_OPTIONS and str(value) not in ("", "none")
+        if is_set and not any(part in protocols[each] for each in listeners):
+            raise ConfigError(
+                f"option {full_name!r} would protect nothing, because it applies to no listener "
+                f"with {part}: give a listener that protocol, in 'listeners' and "
+                "'listener.security.protocol.map', or remove the option"
             )
 
 

@@ -194,6 +194,12 @@ def serve(
     with _without_collections():  # Not at the top: a wrong option is reported sooner.
         from ...broker.node import data_dir, node
 
+    # The same command with --nodes would keep its data there.
+    cluster_dir = config.data_dir or "minikafka-data/cluster"
+    if not config.is_clustered and _has_nodes(cluster_dir):
+        from .serve_advice import refuse_beside_cluster
+
+        refuse_beside_cluster(config, cluster_dir)
     run_node = run_node or _run_with_advice
     try:
         secured = None
@@ -216,6 +222,10 @@ def serve(
         raise Failure(str(error)) from error
 
 
+def _has_nodes(directory: str) -> bool:
+    return any(os.path.isdir(os.path.join(directory, f"node-{each}")) for each in (1, 2, 3))
+
+
 def _run_with_advice(config: BrokerConfig, on_ready: "OnReady | None") -> int:
     """Run a node, and suggest commands if it waits, runs alone or is refused.
 
@@ -225,8 +235,6 @@ def _run_with_advice(config: BrokerConfig, on_ready: "OnReady | None") -> int:
     from ...broker.node import data_dir, hooks, node, node_process
 
     is_new = not os.path.exists(os.path.join(data_dir.data_dir_of(config), META_PROPERTIES))
-    # The directory that the same command would use with --nodes.
-    twin_dir = os.path.join(config.data_dir or "minikafka-data/cluster", f"node-{config.node_id}")
 
     def on_wait(errors: Mapping[str, Exception]) -> None:
         from .serve_advice import log_wait
@@ -234,12 +242,10 @@ def _run_with_advice(config: BrokerConfig, on_ready: "OnReady | None") -> int:
         log_wait(config, errors)
 
     def on_start(started: node.Node) -> Iterable[str]:
-        expects_others = is_new and config.node_id > 1
-        if not config.is_clustered and (expects_others or os.path.isdir(twin_dir)):
-            from .serve_advice import log_alone, log_beside_cluster
+        if is_new and config.node_id > 1 and not config.is_clustered:
+            from .serve_advice import log_alone
 
-            if not log_beside_cluster(config, twin_dir) and expects_others:
-                log_alone(config)
+            log_alone(config)
         return () if on_ready is None else on_ready(started)
 
     try:

@@ -77,36 +77,38 @@ def log_alone(config: BrokerConfig) -> None:
     log.log(level, "node %d runs alone, as a cluster of its own. %s", config.node_id, NEW_CLUSTER)
 
 
-def log_beside_cluster(config: BrokerConfig, twin_dir: str) -> bool:
-    """Warn if a standalone node was probably meant to be the stopped node in `twin_dir`.
+def refuse_beside_cluster(config: BrokerConfig, cluster_dir: str) -> None:
+    """Raise click.UsageError if a standalone node seems meant to be a node of this cluster.
 
-    It may have taken that node's port. Clients of the running cluster then write some of their
-    records to it. Returns whether it has warned.
+    It would take that node's port, and acknowledge records that the cluster never gets. Beside a
+    stopped cluster, a plain `minikafka serve` is taken for the single broker that it says.
     """
-    twin, voters = Path(twin_dir), set[int]()
-    nodes = [each.parent for each in twin.parent.glob(f"node-*/{META_PROPERTIES}")]
+    nodes = [each.parent for each in Path(cluster_dir).glob(f"node-*/{META_PROPERTIES}")]
+    twin, own_dir = node_directory(Path(cluster_dir), config.node_id), Path(data_dir_of(config))
+    voters = set[int]()
     with suppress(Failure):
-        voters = stored_voters(twin)
-    if len(voters) < 2 or is_running(twin) or not any(map(is_running, nodes)):
-        return False
+        voters = max(map(stored_voters, nodes), key=len, default=voters)
+    is_absent = not is_running(twin) if twin in nodes else config.node_id in voters
+    has_data = (own_dir / META_PROPERTIES).exists()
+    names_node = not has_data if config.data_dir else "node.id" in config.given
+    if len(voters) < 2 or not is_absent or not (names_node or any(map(is_running, nodes))):
+        return
     port = addresses.client_address(config)[1] - (config.node_id - 1)
     has_port = "listen" in config.given and port > 0 and port != FIRST_PORT
-    command = command_with(
+    in_cluster = command_with(
         node_id=config.node_id,
         nodes=len(nodes) if voter_count(len(nodes)) == len(voters) else len(voters),
         port=port if has_port else "",
-        secure=(twin / SECURITY_DIRECTORY).exists(),
+        secure=(nodes[0] / SECURITY_DIRECTORY).exists(),
         listen="",
         controller_listen="",
     )
-    log.warning(
-        "node %d runs alone, and is not part of the cluster that is running in %s: records written "
-        "to it do not reach that cluster. To restart that cluster's node, stop this one and run %s",
-        config.node_id,
-        twin.parent,
-        command,
+    alone = command_with(data_dir=_unused_path(own_dir) if config.data_dir else own_dir)
+    raise click.UsageError(
+        f"node {config.node_id} belongs to the cluster in {cluster_dir}, but without --nodes it "
+        "would run alone, and its records would never reach that cluster. To start it in the "
+        f"cluster, run {in_cluster}. For a separate broker, run {alone}"
     )
-    return True
 
 
 def log_wait(config: BrokerConfig, errors: Mapping[str, Exception]) -> None:

@@ -43,6 +43,14 @@ def secure_options(directory: Path) -> dict[str, str]:
     }
 
 
+def without_unused(options: dict[str, str]) -> dict[str, str]:
+    """Leave out the options for TLS or SASL if no listener has it, since a node refuses them."""
+    protocols = options["listeners"] or options["security.inter.broker.protocol"]
+    protocols += options.get("listener.security.protocol.map", "")
+    unused = tuple(f"{each.lower()}." for each in ("SSL", "SASL") if each not in protocols)
+    return {name: text for name, text in options.items() if not name.startswith(unused)}
+
+
 def client_context(certificate: tuple[str, str] | None = None) -> ssl.SSLContext:
     """Return a context that trusts the authority, and presents this certificate and key."""
     context = ssl.create_default_context(cadata=authority_pem())
@@ -103,7 +111,7 @@ class SecuredNode(ServedNode):
 async def secured(
     directory: Path, options: dict[str, str] | None = None
 ) -> AsyncIterator[SecuredNode]:
-    node = Node(BrokerConfig.parse(secure_options(directory) | (options or {})))
+    node = Node(BrokerConfig.parse(without_unused(secure_options(directory) | (options or {}))))
     await node.start()
     served = SecuredNode(node)
     try:

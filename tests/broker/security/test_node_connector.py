@@ -27,7 +27,7 @@ from ...support.certificates import HOST, identity
 from ...support.listeners import ACLS, CERTIFICATES, sasl_ssl, secret_file
 from ...support.parts import parts_of
 from ...support.waiting import DEADLINE_MS, until
-from .secured import client_context, secure_options
+from .secured import client_context, secure_options, without_unused
 
 JAAS = 'PlainLoginModule required username="peer" password="p" user_peer="p";'
 PEERS = {"super.users": "User:peer;User:alice"}
@@ -54,7 +54,8 @@ class Nodes:
         own = {"voters": f"1@{self._control}", "controller.listen": self._control}
         own = own if node_id == 1 else {"join": self._control}
         own |= {"node.id": str(node_id), "data.dir": str(self._directory / f"node-{node_id}")}
-        self.nodes[node_id] = node = Node(BrokerConfig.parse(self._options | own | (options or {})))
+        merged = without_unused(self._options | own | (options or {}))
+        self.nodes[node_id] = node = Node(BrokerConfig.parse(merged))
         self._starts[node_id] = asyncio.create_task(node.start())
         return self._starts[node_id]
 

@@ -110,17 +110,37 @@ def test_the_command_line_overrides_a_variable_for_the_same_listener():
     assert config.of_listener("SASL_SSL").ssl_client_auth == "required"
 
 
-def test_an_option_for_an_unknown_listener_gets_a_warning(caplog):
-    check_listeners(BrokerConfig.parse({"listener.name.typo.ssl.client.auth": "required"}))
+def test_a_harmless_option_for_an_unknown_listener_gets_a_warning(caplog):
+    check_listeners(BrokerConfig.parse({"listener.name.typo.ssl.client.auth": "none"}))
     assert "listener.name.typo.ssl.client.auth" in caplog.text
 
 
-@pytest.mark.parametrize("option", ["ssl.keystore.location", "sasl.first.user.file"])
-@pytest.mark.parametrize(("mapped", "warnings"), [("CLIENT", 0), ("CLIENTS", 1)])
-def test_security_that_no_listener_uses_gets_a_warning(option, mapped, warnings, caplog):
-    options = {"listeners": "CLIENT://:1", "listener.security.protocol.map": f"{mapped}:SASL_SSL"}
-    check_listeners(BrokerConfig.parse(options | {option: "file"}))
-    assert caplog.text.count(option) == warnings
+@pytest.mark.parametrize(
+    ("option", "value"),
+    [
+        ("ssl.keystore.location", "file"),
+        ("ssl.keystore.key", "secret"),
+        ("ssl.client.auth", "required"),
+        ("sasl.first.user.file", "file"),
+        ("sasl.enabled.mechanisms", "PLAIN"),
+        ("listener.name.client.ssl.client.auth", "required"),
+        ("listener.name.client.plain.sasl.jaas.config", "secret"),
+    ],
+)
+def test_security_that_no_listener_uses_is_refused(option, value):
+    def check(mapped: str) -> None:
+        options = {"listeners": "CLIENT://:1", "listener.security.protocol.map": mapped}
+        check_listeners(BrokerConfig.parse(options | {option: value}))
+
+    check("CLIENT:SASL_SSL")
+    with pytest.raises(ConfigError, match=f"{option}.*give a listener.*or remove"):
+        check("CLIENTS:SASL_SSL")
+
+
+def test_security_for_an_unknown_listener_is_refused():
+    options = {"listeners": "SSL://:1", "listener.name.typo.ssl.client.auth": "required"}
+    with pytest.raises(ConfigError, match="typo"):
+        check_listeners(BrokerConfig.parse(options))
 
 
 def test_metrics_for_other_machines_open_no_other_port():

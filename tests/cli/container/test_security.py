@@ -59,7 +59,7 @@ def variables(root: Path, ports: ReservedPorts, protocol: str = "SASL_SSL") -> d
         "KAFKA_CONTROLLER_QUORUM_VOTERS": f"1@{controller}",
         "KAFKA_SECURITY_INTER_BROKER_PROTOCOL": protocol,
         "KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "PLAIN",
-        "KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN",
+        **({"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN"} if "SASL" in protocol else {}),
         "KAFKA_SSL_KEYSTORE_FILENAME": "broker.pem",
         "KAFKA_SSL_TRUSTSTORE_FILENAME": "ca.pem",
         **{f"KAFKA_SSL_{kind}_CREDENTIALS": "credentials" for kind in ("KEY", "KEYSTORE")},

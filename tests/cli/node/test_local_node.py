@@ -70,8 +70,11 @@ def test_the_terminals_explain_a_forgotten_option_and_a_lost_majority(terminal, 
         node.wait_for()
         assert "is the active controller" in node.output
     one.press_ctrl_c()
-    alone = terminal(f"serve --listen 127.0.0.1:{port}")
-    assert suggested(alone.wait_for("runs alone")) == commands[:1]
+    refused = minikafka("serve", "--listen", f"127.0.0.1:{port}")
+    in_cluster, separate = suggested(refused.err)
+    assert (refused.status, in_cluster) == (2, commands[0])
+    assert not Path("minikafka-data/node-1").exists()
+    alone = terminal(separate)
     alone.wait_for()
     alone.press_ctrl_c()
 
@@ -83,6 +86,9 @@ def test_the_terminals_explain_a_forgotten_option_and_a_lost_majority(terminal, 
 
     three.process.kill()
     three.process.wait()
+    for options in (["--node-id", "1"], ["--data-dir", "minikafka-data/cluster"]):
+        refused = minikafka("serve", "--listen", f"127.0.0.1:{port}", *options)
+        assert (refused.status, "--nodes 3" in suggested(refused.err)[0]) == (2, True)
     beside_stopped_cluster = terminal(f"serve --listen 127.0.0.1:{port}")
     beside_stopped_cluster.wait_for()
     assert "runs alone" not in beside_stopped_cluster.output
