@@ -99,10 +99,11 @@ async def _warn_of_skipped(
             if await _skips(run, name, copies[name], offsets.get(name), existing[name].offset):
                 options = "--topic", topic, "--to", "beginning"
                 reset = shell_command("minikafka group reset-offsets", group.name, options=options)
-                run.warn(
+                run.skips(
+                    group.name,
                     f"group {group.name!r} is further ahead in {topic} at the destination than at "
                     "the source, so it will skip records. Unless it has processed them there, run "
-                    f"`{reset}` at the destination, and copy again to set its offsets"
+                    f"`{reset}` at the destination, and copy again to set its offsets",
                 )
                 break
 
@@ -154,10 +155,11 @@ async def _warn_of_lost(run: Run, group: Group, offsets: Offsets) -> None:
     ends = await run.source.list_offsets(dict.fromkeys(offsets, LATEST))
     for name, commit in (await without_lost(run.source, dict(offsets), ends)).items():
         if commit.offset < offsets[name].offset:
-            run.warn(
+            run.skips(
+                group.name,
                 f"group {group.name!r} has committed offset {offsets[name].offset} of "
                 f"{name.topic}-{name.partition} with leader epoch {offsets[name].leader_epoch}, "
                 f"which ends at offset {commit.offset}. If the source has lost records, the group "
                 "has not read those in between: move it back with `minikafka group reset-offsets` "
-                "at the destination"
+                "at the destination",
             )

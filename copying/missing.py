@@ -42,7 +42,7 @@ Ranges = Mapping[TopicPartition, range]
 async def report(run: Run, topics: Sequence[str]) -> None:
     """Say what the destination lacks, after these ordinary topics and all queues were copied.
 
-    Raises CopyFailed if a final run leaves anything behind.
+    Raises CopyFailed if a final run leaves anything behind, or a group would miss records.
     """
     existing = set(await run.source.list_topics())
     for topic in topics:
@@ -65,6 +65,12 @@ async def report(run: Run, topics: Sequence[str]) -> None:
         (run.say if is_usual and not run.is_final else run.warn)(text)
     if run.is_final and run.missing:
         raise CopyFailed("the copy is incomplete: see the warnings, and run the command again")
+    if run.is_final and run.skipping_groups and not run.allows_skipped:
+        raise CopyFailed(
+            "these groups would miss records at the destination: "
+            f"{', '.join(map(repr, sorted(run.skipping_groups)))}. See the warnings; to accept "
+            "that, add --allow-skipped"
+        )
 
 
 async def check_groups(run: Run, copied: Groups, present: Groups) -> None:

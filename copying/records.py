@@ -111,9 +111,9 @@ class RecordCopier:
             checked = starts[name]
             if name in saved:
                 checked = progress.checked_in(saved[name])
-                self._warn_of_gap(name, starts[name] - max(progress.source, checked))
+                self._warn_of_gap(name, range(max(progress.source, checked), starts[name]), groups)
             elif name.topic in copied_before:  # The partition was added since.
-                self._warn_of_gap(name, starts[name])
+                self._warn_of_gap(name, range(starts[name]), groups)
             committed = [offsets[name].offset for offsets in groups.values() if name in offsets]
             copy = PartitionCopy(
                 progress, end, committed, is_compacted=name.topic in compacted, checked=checked
@@ -155,15 +155,18 @@ class RecordCopier:
                 self._last_written |= {each: records[-1] for each, records in batches.items()}
                 unread = {each for each in unread if await consumer.position(each) < ends[each]}
 
-    def _warn_of_gap(self, name: TopicPartition, count: int) -> None:
-        """Warn if the source has deleted `count` offsets that no copy has read."""
+    def _warn_of_gap(self, name: TopicPartition, gap: range, groups: Groups) -> None:
+        """Warn if the source has deleted offsets that no copy has read."""
         # In these topics, workers delete the records that they have finished.
-        is_expected = is_delay_name(name.topic) or is_task_name(name.topic)
-        if count > 0 and not is_expected:
-            self._run.warn(
-                f"the source has deleted records of {name.topic}-{name.partition} before they were "
-                f"copied (up to {count:,}): copy more often, or raise the topic's retention"
-            )
+        if not gap or is_delay_name(name.topic) or is_task_name(name.topic):
+            return
+        self._run.warn(
+            f"the source has deleted records of {name.topic}-{name.partition} before they were "
+            f"copied (up to {len(gap):,}): copy more often, or raise the topic's retention"
+        )
+        for group, offsets in groups.items():
+            if name in offsets and offsets[name].offset < gap.stop:
+                self._run.skips(group.name, f"group {group.name!r} has not read all of them")
 
     def _resumed(
         self, name: TopicPartition, saved: OffsetAndMetadata | None, end: int

@@ -121,6 +121,9 @@ class Run:
     """Whether this is the last run of a move, after which nothing may be missing."""
     timeout_s: int | None = None
     """The time without progress after which the run fails; None to wait for the source."""
+    allows_skipped: bool = False
+    """Whether a final run succeeds although a group would miss records."""
+    skipping_groups: set[str] = field(default_factory=set[str])
     missing: list[Missing] = field(default_factory=list[Missing])
     letter_topics: set[str] = field(default_factory=set[str])
     """The topics at the source with dead letters of what was copied, for the last step to check."""
@@ -128,3 +131,8 @@ class Run:
     def lacks(self, text: str, *, is_usual: bool = False) -> None:
         """Note something that is not at the destination, for the report at the end."""
         self.missing.append(Missing(text, is_usual))
+
+    def skips(self, group: str, text: str) -> None:
+        """Warn that a group would miss records at the destination, which fails a final run."""
+        self.skipping_groups.add(group)
+        self.warn(text)

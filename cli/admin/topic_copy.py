@@ -36,7 +36,13 @@ WIDTH: Final = 120
     "is_final",
     is_flag=True,
     help="For the last run of a move: wait for open transactions, copy delayed records too, and "
-    "fail if anything is missing.",
+    "fail if anything is missing, or if a group would miss records.",
+)
+@click.option(
+    "--allow-skipped",
+    "allows_skipped",
+    is_flag=True,
+    help="With --final: succeed although a group would miss records at the destination.",
 )
 @click.option(
     "--timeout",
@@ -53,6 +59,7 @@ def copy(
     names: tuple[str, ...],
     destination: str | None,
     is_final: bool,
+    allows_skipped: bool,
     timeout_s: int | None,
     bootstrap: Bootstrap,
 ) -> None:
@@ -73,11 +80,22 @@ def copy(
       minikafka topic copy orders --to-client-config cloud.properties
       minikafka topic copy minikafka-queue.mail --to kafka.example.com:9092
     """
+    if allows_skipped and not is_final:
+        raise click.UsageError("--allow-skipped needs --final")
     sides = _sides(bootstrap, destination, config_of(context, "--to-client-config"))
     request_ms = capped_ms(command.REQUEST_TIMEOUT_MS, timeout_s)
     source, target = (Side(e.servers, e.connector, request_ms) for e in sides)
     with progress_reporter() as reporter:
-        run = Run(source, target, reporter.say, _warn, reporter.progress, is_final, timeout_s)
+        run = Run(
+            source,
+            target,
+            reporter.say,
+            _warn,
+            reporter.progress,
+            is_final,
+            timeout_s,
+            allows_skipped,
+        )
         command.run_until_terminated(_connect_and_copy(run, sorted(set(names))))
 
 

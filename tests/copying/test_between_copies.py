@@ -80,6 +80,14 @@ def assert_warns(move: Move, name: str) -> str:
     return err
 
 
+def assert_skips(move: Move, group: str) -> str:
+    status, _, err = move.copy("--final")
+    warning, failure = err.splitlines()
+    assert (status, group in warning, group in failure) == (1, True, True)
+    assert move.copy()[::2] == move.copy("--final", "--allow-skipped")[::2] == (0, f"{warning}\n")
+    return warning
+
+
 @pytest.mark.parametrize("policy", ["compact", "compact,delete"])
 def test_a_missed_tombstone_fails_each_final_copy_until_the_topic_is_replaced(move, table, policy):
     table.configure(policy)
@@ -171,6 +179,17 @@ def test_one_record_that_expired_between_copies_is_reported_once_but_no_marker(m
     assert move.copy()[::2] == CLEAN
 
 
+@pytest.mark.parametrize(("committed", "status"), [(1, 1), (2, 0)])
+def test_records_that_expired_between_copies_fail_if_a_group_needs_them(move, committed, status):
+    move.send(b"copied")
+    assert move.copy()[::2] == CLEAN
+    move.send(b"expires")
+    move.source.alter_group_offsets("billing", {(move.topic, 0): committed})
+    move.source.delete_records({(move.topic, 0): -1})
+    outcome = move.copy("--final")
+    assert (outcome.status, "'billing'" in outcome.err) == (status, bool(status))
+
+
 def test_expired_records_of_an_added_partition_are_reported(move):
     assert move.copy()[::2] == CLEAN
     for side in move.source, move.destination:
@@ -214,7 +233,7 @@ def test_a_group_that_is_ahead_stays_until_the_advice_is_followed(
     move.source.alter_group_offsets(group, {name: 1})
     assert move.copy()[::2] == CLEAN
     getattr(move, side).alter_group_offsets(group, {name: offset})
-    [advice] = re.findall("`minikafka (.*)`", assert_warns(move, group))
+    [advice] = re.findall("`minikafka (.*)`", assert_skips(move, group))
     assert move.destination.list_group_offsets(group)[name].offset == kept
     assert minikafka(*shlex.split(advice), "-b", move.there).status == 0
     assert move.copy("--final")[::2] == CLEAN
@@ -227,7 +246,7 @@ def test_a_group_is_ahead_in_a_partition_without_a_commit_until_its_records_expi
     move.source.alter_group_offsets("billing", {(move.topic, 0): 0})
     assert move.copy()[::2] == CLEAN
     move.destination.alter_group_offsets("billing", {(move.topic, 1): 1})
-    assert_warns(move, "billing")
+    assert_skips(move, "billing")
     for side in move.source, move.destination:
         side.delete_records({(move.topic, 1): 1})
     assert move.copy("--final")[::2] == CLEAN
@@ -240,7 +259,7 @@ def test_a_group_in_a_compacted_topic_is_ahead_only_if_it_passes_an_unread_recor
     table.put("c"), table.compact()
     assert move.copy("--final")[::2] == CLEAN
     move.destination.alter_group_offsets("billing", {(move.topic, 0): 2})
-    assert_warns(move, "billing")
+    assert_skips(move, "billing")
 
 
 def test_a_final_copy_warns_of_records_that_a_worker_will_repeat(move):

@@ -250,6 +250,8 @@ def test_a_group_beyond_the_end_of_its_leader_epoch_is_copied_with_a_warning(
     with AdminClient(bootstrap_servers=there) as target:
         found = [target.list_group_offsets(e)[partition].offset for e in ("behind", "beyond")]
     assert found == [3, 6]
+    final = minikafka("topic", "copy", partition.topic, "-b", here, "--to", there, "--final")
+    assert (final.status, "--allow-skipped" in final.err) == (1, True)
 
 
 def test_a_group_beyond_the_end_of_the_source_is_copied_to_the_end(
