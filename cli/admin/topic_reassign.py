@@ -16,7 +16,12 @@ from typing import Final
 import click
 
 from ...client.admin import AdminClient, ElectionType, PartitionReassignment, TopicInfo
-from ...client.administration.configs import AlterConfigOperation, ConfigChange, ConfigResource
+from ...client.administration.configs import (
+    AlterConfigOperation,
+    ConfigChange,
+    ConfigResource,
+    ConfigSource,
+)
 from ...client.administration.remedy import Remedy, naming
 from ...client.administration.side_topics import USUAL_REPLICAS
 from ...client.errors import KafkaError
@@ -235,18 +240,20 @@ async def _require_two_copies(
 
 @asynccontextmanager
 async def _throttled(admin: AdminClient, rate: int | None) -> AsyncGenerator[None]:
-    """Limit the speed at which each broker fetches new replicas, if there is a rate."""
+    """Limit how fast each broker fetches new replicas, and then restore the earlier limit."""
     if rate is None:
         yield
         return
     brokers = ConfigResource.all_brokers()
-    limit = ConfigChange(THROTTLED_RATE, str(rate))
-    reset = ConfigChange(THROTTLED_RATE, None, AlterConfigOperation.DELETE)
-    await admin.incremental_alter_configs({brokers: [limit]})
+    found = (await admin.describe_configs([brokers]))[brokers].get(THROTTLED_RATE)
+    restore = ConfigChange(THROTTLED_RATE, None, AlterConfigOperation.DELETE)
+    if found is not None and found.source == ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG:
+        restore = ConfigChange(THROTTLED_RATE, found.value)
+    await admin.incremental_alter_configs({brokers: [ConfigChange(THROTTLED_RATE, str(rate))]})
     try:
         yield
     finally:
-        await admin.incremental_alter_configs({brokers: [reset]})
+        await admin.incremental_alter_configs({brokers: [restore]})
 
 
 async def _cancel(bootstrap: Bootstrap, names: Sequence[str] | None) -> list[TopicPartition]:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka import ConfigResource, NewTopic
+from minikafka import ConfigChange, ConfigResource, NewTopic
 from minikafka.sync import AdminClient, Producer
 
 from ...support.agreement import Cluster, create_topics
@@ -51,3 +51,19 @@ def test_a_throttle_limits_the_speed_and_is_removed_at_the_end(
         # Brokers learn of changes soon after the controller has made them.
         block_until(is_unlimited)
         block_until(lambda: admin.describe_topics(["slow"])[0].partitions[0].replicas == (2,))
+
+
+def test_a_throttle_restores_the_limit_that_it_found(cluster: Cluster, minikafka: Command) -> None:
+    servers, brokers = cluster.brokers[1].bootstrap_servers, ConfigResource.all_brokers()
+    create_topics(servers, NewTopic("moved", replica_assignments={0: [1]}))
+
+    def rates() -> set[str | None]:
+        found = admin.describe_configs([*map(ConfigResource.broker, (1, 2))])
+        return {each[THROTTLED_RATE].value for each in found.values()}
+
+    with AdminClient(bootstrap_servers=servers) as admin:
+        admin.incremental_alter_configs({brokers: [ConfigChange(THROTTLED_RATE, "5000000")]})
+        block_until(lambda: rates() == {"5000000"})
+        move = "topic", "reassign", "moved", "--brokers", "2", "--throttle", str(RATE)
+        assert minikafka(*move, "-b", servers).status == 0
+        block_until(lambda: rates() == {"5000000"})
