@@ -24,6 +24,7 @@ from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
 from ..protocol.topic_partition import TopicPartition
 from ..tasks.admin.admin import QueueAdmin
+from ..tasks.admin.deleting import delete_with_delayed
 from ..tasks.formats.retention import retention_warnings
 from .reading import CLIENT_ID, ClusterReader, Fields
 
@@ -56,9 +57,9 @@ class ClusterChanger:
         return {"name": name}
 
     async def delete_topic(self, name: str) -> Fields:
-        """Delete a topic with all its records."""
+        """Delete a topic with all its records, including the delayed ones."""
         async with await self.new_admin() as admin:
-            await admin.delete_topics([name])
+            await delete_with_delayed(admin, [name])
         return {"name": name}
 
     async def produce(self, topic: str, body: Fields) -> Fields:

@@ -7,6 +7,7 @@ import pytest
 from minikafka import AdminClient, TopicPartition
 from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.network.metadata import PartitionInfo, TopicInfo
+from minikafka.sync import Producer
 from minikafka.testing.broker import Broker
 
 from ...support.commands import Command
@@ -254,3 +255,17 @@ def test_a_retention_limit_for_jobs_is_set_with_a_warning(on_broker: Command, to
 @pytest.mark.parametrize("topic", ["minikafka-queue.mail.done", "dlq.minikafka-queue.mail"])
 def test_jobs_that_have_ended_may_expire_without_a_warning(on_broker: Command, topic: str) -> None:
     assert on_broker("topic", "create", topic, "-c", "retention.ms=5000").err == ""
+
+
+def test_delete_also_deletes_the_delayed_records(on_broker, shared_broker) -> None:
+    with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        for name in "postponed", "postponed-too":
+            on_broker("topic", "create", name)
+            producer.send_later(name, b"old", delay_s=3600).result()
+    deleted = on_broker("topic", "delete", "postponed")
+    assert deleted[:2] == (0, "deleted topic postponed\n")
+    listed = on_broker("topic", "list", "--internal").out.split()
+    assert sorted(each for each in listed if "postponed" in each) == [
+        "minikafka-delay.postponed-too",
+        "postponed-too",
+    ]
