@@ -1,8 +1,8 @@
-"""Reads a position from the command line, and warns if its time may be meant as local time."""
+"""Reads a position from the command line, and refuses a time that is ambiguous."""
 
+import time
+from contextlib import suppress
 from datetime import datetime
-
-import click
 
 from ...client.administration.start_position import StartPosition
 from .start_position import parse_start_position
@@ -12,19 +12,15 @@ def read_position(text: str) -> StartPosition:
     """Parse the value of an option such as --from; raises ValueError with a sentence."""
     position = parse_start_position(text)
     if text.startswith("@") and not text[1:].isdecimal():
-        _warn_of_missing_zone(datetime.fromisoformat(text[1:]))
+        _check_zone(datetime.fromisoformat(text[1:]))
     return position
 
 
-def _warn_of_missing_zone(time: datetime) -> None:
-    """People paste times from log lines and the web UI, which show the local time."""
-    try:
-        local = time.astimezone()
-    except (ValueError, OverflowError, OSError):  # in the year 9999, or on Windows near 1970
+def _check_zone(given: datetime) -> None:
+    """Log lines and the web UI show the local time, but other programs often show UTC."""
+    if given.tzinfo is not None or time.timezone == time.altzone == 0:
         return
-    if time.tzinfo is None and local.utcoffset():
-        click.echo(
-            f"warning: {time} has no time zone, so it is taken as UTC; "
-            f"for your local time, write @{local.isoformat()}",
-            err=True,
-        )
+    remedy = f"@{given.isoformat()}Z for UTC"
+    with suppress(ValueError, OverflowError, OSError):  # in the year 9999, or on Windows near 1970
+        remedy = f"@{given.astimezone().isoformat()} for your local time, or {remedy}"
+    raise ValueError(f"{given} has no time zone: write {remedy}")

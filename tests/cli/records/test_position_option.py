@@ -1,4 +1,4 @@
-"""A time without a zone is UTC, with a warning where the local time differs."""
+"""A time without a zone is refused, unless the machine's zone is UTC."""
 
 import time
 
@@ -18,12 +18,19 @@ def set_zone():
 
 
 @pytest.mark.posix
-def test_the_warning_has_the_position_for_the_local_time(set_zone, capsys):
+def test_the_refusal_has_the_positions_for_the_local_time_and_for_utc(set_zone):
     set_zone("KST-9")
-    assert read_position("@1970-01-02 12:00:00.250") == AtTime(36 * HOUR_MS + 250)
-    advised = capsys.readouterr().err.split()[-1]
-    assert read_position(advised) == AtTime(27 * HOUR_MS + 250)
-    assert capsys.readouterr().err == ""
+    with pytest.raises(ValueError, match="no time zone") as refused:
+        read_position("@1970-01-02 12:00:00.250")
+    advised = [read_position(each) for each in str(refused.value).split() if "@" in each]
+    assert advised == [AtTime(27 * HOUR_MS + 250), AtTime(36 * HOUR_MS + 250)]
+
+
+@pytest.mark.posix
+def test_a_zone_that_equals_utc_only_in_winter_is_not_utc(set_zone):
+    set_zone("GMT0BST,M3.5.0/1,M10.5.0")
+    with pytest.raises(ValueError, match=r"@2026-01-31T12:00:00\+00:00 "):
+        read_position("@2026-01-31T12:00")
 
 
 @pytest.mark.parametrize(
@@ -36,7 +43,7 @@ def test_the_warning_has_the_position_for_the_local_time(set_zone, capsys):
     ],
 )
 @pytest.mark.posix
-def test_other_positions_need_no_warning(set_zone, capsys, zone, text):
+def test_other_positions_are_accepted(set_zone, capsys, zone, text):
     set_zone(zone)
     read_position(text)
     assert capsys.readouterr().err == ""
