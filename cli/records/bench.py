@@ -29,6 +29,7 @@ from ...client.admin import NewTopic
 from ...client.consumer import Consumer
 from ...client.produce.in_flight import InFlight
 from ...client.producer import Acks, CompressionName, Producer
+from ...hosting.shell_command import shell_command
 from ...protocol.errors import ErrorCode, error_class
 from .. import command
 from ..command import Bootstrap, acks_option, compression_option
@@ -342,7 +343,8 @@ async def _read(bootstrap: Bootstrap, topic: str, record_count: int, output: str
             elif perf_counter() - last_s > TIMEOUT_MS / 1000:
                 raise Failure(f"no record arrived within {TIMEOUT_MS} ms")
         if not measurement.record_count:
-            remedy = f"fill it with `minikafka bench produce --topic {topic}`"
+            fill = shell_command("minikafka bench produce", options=("--topic", topic))
+            remedy = f"fill it with `{fill}`"
             raise Failure(f"topic {topic} is empty: {remedy}")
         _print_result(measurement, last_s, output)
 

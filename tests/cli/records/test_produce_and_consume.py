@@ -9,6 +9,7 @@ import re
 import signal
 import subprocess
 import sys
+import uuid
 from collections.abc import Generator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -239,26 +240,32 @@ def test_exit_at_end_reports_a_missing_topic_without_retries(on_broker: Command)
     assert "mistyped" not in on_broker("topic", "list").out
 
 
-def test_consume_creates_a_missing_topic_and_says_so(
-    on_broker: Command, shared_broker: Broker
+@pytest.mark.parametrize(
+    "options",
+    ["", "--from end", "--group {} --from end", "present --from end", "present --group {}"],
+)
+def test_consume_waits_for_a_missing_topic_and_creates_nothing(
+    on_broker: Command, shared_broker: Broker, options: str
 ) -> None:
-    with _started("consume", "awaited", "--max", "1") as consume:
-        assert consume.stderr is not None
-        assert consume.stderr.readline() == b"created topic awaited; waiting for records\n"
-        assert "awaited" in on_broker("topic", "list").out
-        shared_broker.produce("awaited", b"first")
+    topic = uuid.uuid4().hex
+    on_broker("topic", "create", "present")
+    with _started("consume", topic, "--max", "1", *options.format(topic).split()) as consume:
+        assert (
+            consume.stderr.readline().decode()
+            == f"topic {topic!r} does not exist; waiting for it\n"
+        )
+        assert on_broker("topic", "create", topic).status == 0
+        shared_broker.produce(topic, b"first")
         assert consume.communicate(timeout=DEADLINE_S) == (b"first\n", b"")
 
 
-@pytest.mark.long
-def test_consume_reports_a_missing_topic_that_the_broker_does_not_create(
-    minikafka: Command, tmp_path: Path
-) -> None:
-    options = ("-c", "auto.create.topics.enable=false")
-    with Broker(*options, data_dir=tmp_path / "node-1") as broker:
-        outcome = minikafka("consume", "mistyped", "-b", broker.bootstrap_servers)
-    assert outcome.status == 1
-    assert "`minikafka topic create mistyped`" in outcome.err
+@pytest.mark.parametrize("options", [(), ("--group", "patient", "--share")])
+def test_consume_reads_the_other_topics_while_it_waits(on_broker, shared_broker, options) -> None:
+    topic = f"spelt-{len(options)}"
+    shared_broker.produce(topic, b"first")
+    on_broker("group", "config", "patient", "-c", "share.auto.offset.reset=earliest")
+    assert on_broker("consume", "misspelt", topic, "--max", "1", *options)[:2] == (0, "first\n")
+    assert "misspelt" not in on_broker("topic", "list").out
 
 
 def test_a_partition_without_a_leader_is_not_a_missing_broker(
@@ -268,6 +275,7 @@ def test_a_partition_without_a_leader_is_not_a_missing_broker(
         raise KafkaTimeout("no leader of orders-1 answered within 10000 ms")
 
     monkeypatch.setattr(Consumer, "start", find_no_leader)
+    on_broker("topic", "create", "orders")
     outcome = on_broker("consume", "orders")
     assert outcome.status == 1
     assert outcome.err == "minikafka: no leader of orders-1 answered within 10000 ms\n"
