@@ -4,10 +4,10 @@ produce         writes records
 consume         reads them
 bench           measures throughput and latency
 input_lines     the lines of a file or of the standard input
-packed_input    recognizes compressed files and archives, which have no lines
+expiry          finds records of a backup that retention would delete at once
 record_format   records as text
 decoded         records of Schema Registry serializers as JSON
 encoded         the schemas with which `produce` writes such records
 start_position  parses positions such as `end` and `@2026-01-31`
-position_option the same for an option, with a warning about time zones
+position_option the same for an option, which needs a time zone
 """

@@ -21,7 +21,6 @@ from ...transport.text_encoding import (
     is_part_of_mark,
 )
 from ..failure import Failure
-from .packed_input import packed_format
 
 READ_BYTES: Final = 128 << 10
 MAX_LINE_BYTES: Final = 16 << 20
@@ -31,20 +30,27 @@ FOR_BINARY_DATA: Final = (
     'To write binary data as one record, pass {"value": {"base64": "..."}} with --input-format '
     "json; --raw accepts any bytes, but ends a record at each newline byte"
 )
+_CONTROL: Final = re.compile(rb"[\x00-\x08]")
 _LF_OR_BINARY: Final = re.compile(rb"[\n\x00-\x08]")
 
 
 async def byte_lines(
-    descriptor: int, *, is_raw: bool = False, max_bytes: int = MAX_LINE_BYTES
+    descriptor: int,
+    *,
+    is_raw: bool = False,
+    allows_binary: bool = False,
+    max_bytes: int = MAX_LINE_BYTES,
 ) -> AsyncIterator[bytes]:
     """Read lines from a file descriptor, without their line ends.
 
     Raises Failure for a line longer than `max_bytes`, for one that the terminal has cut, and for
-    input that is compressed or cannot be decoded.
+    input that is binary or cannot be decoded.
     """
     chunks = _chunks(descriptor)
     rest = bytearray()
-    async for chunk in chunks if is_raw else _with_newlines(_in_utf_8(chunks), max_bytes):
+    if not is_raw:
+        chunks = _with_newlines(_in_utf_8(chunks), max_bytes, allows_binary)
+    async for chunk in chunks:
         rest += chunk
         if b"\n" in chunk:
             *lines, rest = rest.split(b"\n")
@@ -59,8 +65,13 @@ async def byte_lines(
         yield bytes(rest)
 
 
-async def _with_newlines(chunks: AsyncIterator[bytes], max_bytes: int) -> AsyncIterator[bytes]:
-    """Replace CR by LF if the input is text, and has no LF where its first line must have ended."""
+async def _with_newlines(
+    chunks: AsyncIterator[bytes], max_bytes: int, allows_binary: bool
+) -> AsyncIterator[bytes]:
+    """Replace CR by LF if the input has no LF where its first line must have ended.
+
+    Raises Failure if the chunks up to there are binary.
+    """
     start: list[bytes] = []
     size_bytes, line_end = 0, b"\r"
     async for chunk in chunks:
@@ -70,10 +81,26 @@ async def _with_newlines(chunks: AsyncIterator[bytes], max_bytes: int) -> AsyncI
             line_end = b"\n"
         if line_end == b"\n" or size_bytes > max_bytes:
             break
+    if not allows_binary and _is_binary(b"".join(start)):
+        raise Failure(
+            "the input is binary, not text. Unpack a compressed file first, as in "
+            f"`gzip -dc FILE | minikafka produce ...`. {FOR_BINARY_DATA}"
+        )
     for chunk in start:
         yield chunk.replace(line_end, b"\n")
     async for chunk in chunks:
         yield chunk.replace(line_end, b"\n")
+
+
+def _is_binary(start: bytes) -> bool:
+    """Text has no NUL. It may have other control characters, or not be UTF-8, but hardly both."""
+    if b"\0" in start or not _CONTROL.search(start):
+        return b"\0" in start
+    try:
+        codecs.getincrementaldecoder(UTF_8)().decode(start)
+    except UnicodeDecodeError:
+        return True
+    return False
 
 
 async def _chunks(descriptor: int) -> AsyncIterator[bytes]:
@@ -95,11 +122,6 @@ async def _in_utf_8(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
         start += chunk
         if not is_part_of_mark(start):
             break
-    if packed := packed_format(start):
-        raise Failure(
-            f"the input is {packed.name}, not text: unpack it ({packed.unpack} | minikafka "
-            f"produce ...). {FOR_BINARY_DATA}"
-        )
     encoding = encoding_of(start)
     if encoding in (UTF_8, UTF_8_WITH_MARK):
         yield start.removeprefix(codecs.BOM_UTF8)

@@ -10,13 +10,15 @@ and the producer's buffer. Counts go to stderr; the exit status is 1 if a record
 """
 
 import asyncio
+import json
 import os
+import stat
 import sys
 from collections import Counter
-from collections.abc import Generator, Sequence
-from contextlib import contextmanager
+from collections.abc import AsyncIterator, Generator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -45,6 +47,9 @@ from .record_format import (
     unescape,
 )
 
+if TYPE_CHECKING:
+    from .expiry import Expiry
+
 MAX_IN_FLIGHT: Final = 50_000
 SETTLE_RECORDS: Final = 500
 REPORT_S: Final = 0.4
@@ -61,8 +66,8 @@ HAS_CR: Final = (
     r"next time (tr '\r' '\n')"
 )
 LOOKS_LIKE_JSON: Final = (
-    "the input looks like the output of `consume -o json`, but each whole line becomes a value. To "
-    "restore the records, use --input-format json; to hide this warning, --input-format text"
+    "the input is the output of `consume -o json`: to restore its records, add --input-format "
+    "json; to write each whole line as a value, add --input-format text"
 )
 
 
@@ -81,12 +86,18 @@ class Task:
     max_request_bytes: int
     is_raw: bool
     input_format: str | None
+    allows_expired: bool
     key_schema: str | None
     key_message: str | None
     value_schema: str | None
     value_message: str | None
     schemas: Schemas = NO_SCHEMAS
     """The encoders for the last four options, once the cluster has been asked."""
+
+    @property
+    def has_json(self) -> bool:
+        """Whether the lines are JSON, as whole records or for a schema."""
+        return self.input_format == "json" or any(self.schemas)
 
 
 @click.command(context_settings={"allow_extra_args": True})
@@ -126,6 +137,12 @@ class Task:
     type=click.Choice(["text", "json"]),
     help="A line is a value (text, the default), or a record as consume -o json prints it (json).",
 )
+@click.option(
+    "--allow-expired",
+    "allows_expired",
+    is_flag=True,
+    help="With --input-format json: also write records that are older than the topic's retention.",
+)
 @click.option("--file", metavar="FILE", help="Read this file instead of stdin.")
 @click.option(
     "--value-schema",
@@ -158,7 +175,8 @@ def produce(
     input without any \\n, \\r ends a line. --raw turns this off, but each \\n still ends a record.
 
     With --input-format json, records keep their key, value, headers, timestamp and partition, and
-    without TOPIC also their topic. The command stops at the first invalid line.
+    without TOPIC also their topic. The command stops at the first invalid line, and refuses
+    records that the topic's retention would delete at once.
 
     A schema can be Avro, Protobuf or JSON Schema. A file is registered under the subject
     TOPIC-value or TOPIC-key. The command stops at the first line that does not fit the schema.
@@ -175,6 +193,8 @@ def produce(
         raise click.MissingParameter(ctx=context, param_hint="'TOPIC'", param_type="argument")
     if is_json and (key is not None or key_delimiter or options["is_raw"]):
         raise click.UsageError("--key, --key-delimiter and --raw are only for --input-format text")
+    if options["allows_expired"] and not is_json:
+        raise click.UsageError("--allow-expired is only for --input-format json")
     if topic is not None and context.args:
         raise click.UsageError(_remedy_for_input(topic, file, context.args), context)
     if key is not None and key_delimiter:
@@ -227,12 +247,13 @@ async def _produce(bootstrap: Bootstrap, task: Task, descriptor: int) -> None:
     problems: list[str] = []
     await command.check_advertised(bootstrap)
     task = await _with_schemas(bootstrap, task)
+    expiry = await _check_file(bootstrap, task, descriptor)
     warnings = Counter[str]()
     reporting = asyncio.create_task(_report_failures(in_flight))
     try:
         async with await command.connect(producer):
             try:
-                await _send_lines(producer, task, descriptor, in_flight, warnings)
+                await _send_lines(producer, task, descriptor, in_flight, warnings, expiry)
             except Failure as error:
                 problems.append(error.message)
             await in_flight.settle(0)
@@ -277,27 +298,81 @@ def _warn(text: str) -> None:
     click.echo(f"warning: {printable(text)}", err=True)
 
 
+def _lines(task: Task, descriptor: int) -> AsyncIterator[bytes]:
+    max_bytes = MAX_JSON_GROWTH * task.max_request_bytes if task.has_json else 0
+    return byte_lines(
+        descriptor,
+        is_raw=task.is_raw,
+        allows_binary=task.input_format == "text" or b"\0" in (task.key_delimiter or b""),
+        max_bytes=max(MAX_LINE_BYTES, max_bytes),
+    )
+
+
+async def _check_file(bootstrap: Bootstrap, task: Task, descriptor: int) -> "Expiry | None":
+    """Raise Failure if a file has an expired record; for a pipe, return the check of each line."""
+    if task.input_format != "json" or task.allows_expired:
+        return None
+    from .expiry import Expiry  # Imported on use, for a fast start.
+
+    expiry = Expiry(bootstrap)
+    if not stat.S_ISREG(os.fstat(descriptor).st_mode):
+        return expiry
+    start, number = os.lseek(descriptor, 0, os.SEEK_CUR), 0
+    async for line in _lines(task, descriptor):
+        number += 1
+        try:
+            await expiry.check(*_topic_and_time(line, task))
+        except ValueError as error:
+            raise Failure(f"line {number}: {error}. Nothing was written") from error
+    os.lseek(descriptor, start, os.SEEK_SET)
+    return None
+
+
+def _topic_and_time(line: bytes, task: Task) -> tuple[str, int | None]:
+    """Read these two fields quickly; an invalid line has no time, and is reported later."""
+    with suppress(ValueError, RecursionError):
+        match json.loads(line):
+            case {"timestamp": int(time_ms)} if task.topic:
+                return task.topic, time_ms
+            case {"timestamp": int(time_ms), "topic": str(topic)} if topic:
+                return topic, time_ms
+            case _:
+                pass
+    return "", None
+
+
 async def _send_lines(
-    producer: Producer, task: Task, descriptor: int, in_flight: InFlight, warnings: Counter[str]
+    producer: Producer,
+    task: Task,
+    descriptor: int,
+    in_flight: InFlight,
+    warnings: Counter[str],
+    expiry: "Expiry | None",
 ) -> None:
     """Send the records; raises Failure at the first line that is invalid."""
-    is_json = task.input_format == "json"
-    has_json = is_json or any(task.schemas)
-    max_bytes = max(MAX_LINE_BYTES, MAX_JSON_GROWTH * task.max_request_bytes if has_json else 0)
+    is_json, has_json = task.input_format == "json", task.has_json
+    may_be_backup = task.input_format is None and not task.is_raw
     number = 0
-    async for line in byte_lines(descriptor, is_raw=task.is_raw, max_bytes=max_bytes):
+    async for line in _lines(task, descriptor):
         number += 1
         if has_json and not line.strip():
             continue
-        if number == 1 and task.input_format is None and is_json_line(line):
-            click.echo(LOOKS_LIKE_JSON, err=True)
+        if may_be_backup and line.strip():
+            may_be_backup = False
+            if is_json_line(line):
+                raise Failure(LOOKS_LIKE_JSON)
         try:
             record = _from_json(line, task) if is_json else _from_text(line, task, warnings)
+            if expiry is not None:
+                await expiry.check(record.topic, record.timestamp_ms)
             in_flight.add(await producer.send(*record))
         except MessageTooLarge as error:
             in_flight.fail(error)
         except ValueError as error:
-            stop = f"line {number}: {error}. This line and the following ones were not written"
+            stop = (
+                f"line {number}: {error}. This line and the following ones were not written: to "
+                f"resume, pass the input through `tail -n +{number}`"
+            )
             raise Failure(stop if has_json else str(error)) from error
         if number % SETTLE_RECORDS == 0:
             await in_flight.settle(MAX_IN_FLIGHT)

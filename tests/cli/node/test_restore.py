@@ -2,6 +2,8 @@
 
 import asyncio
 import json
+import shlex
+import time
 from pathlib import Path
 
 import pytest
@@ -20,7 +22,7 @@ from minikafka.protocol.records import Record, build_batch
 from minikafka.testing.broker import Broker
 
 from ...support import effort
-from ...support.commands import Command
+from ...support.commands import Command, run_process
 
 DATA = st.none() | st.binary() | st.text().map(str.encode) | st.just(b'{"base64": "AA=="}')
 HEADERS = st.lists(st.tuples(st.text(), DATA), max_size=4).map(tuple)
@@ -124,7 +126,7 @@ def test_deleted_topics_are_restored(on_broker: Command, produce: Command, share
 
 
 def test_options_change_topic_partition_and_headers(on_broker: Command, produce: Command):
-    line = json_line(RECORD._replace(partition=5, headers=(("a", b"1"),))).decode()
+    line = json_line(RECORD._replace(timestamp=-1, partition=5, headers=(("a", b"1"),))).decode()
     assert produce(line, "renamed", *JSON, "--partition", "0", "--header", "b=2").status == 0
     assert json.loads(backup(on_broker, "renamed"))["headers"] == [["a", "1"], ["b", "2"]]
 
@@ -144,10 +146,64 @@ def test_wrong_usage(produce: Command, arguments: tuple[str, ...]):
     assert produce("", *arguments).status == 2
 
 
-def test_as_text_the_lines_become_values_with_a_warning(on_broker: Command, produce: Command):
+def test_a_backup_becomes_values_only_on_request(on_broker: Command, produce: Command):
     line = json_line(RECORD).decode()
-    status, _, err = produce(line, "envelopes")
-    assert (status, err.count("--input-format json")) == (0, 1)
-    assert produce(line, "envelopes", "--input-format", "text").err == "1 record acknowledged\n"
+    status, _, err = produce(f"\ufeff{line}", "envelopes")
+    assert (status, err.count("--input-format json")) == (1, 1)
+    for options in ("--input-format", "text"), ("--raw",):
+        assert produce(line, "envelopes", *options).err == "1 record acknowledged\n"
     assert produce('{"value": "apples"}', "other-json").err == "1 record acknowledged\n"
     assert on_broker("consume", "envelopes", "--exit-at-end").out == 2 * line
+
+
+def test_a_nul_is_text_only_on_request(on_broker: Command, produce: Command):
+    assert produce("k\0v\n", "nul").status == 1
+    for options in ("--input-format", "text"), ("--raw",), ("--key-delimiter", r"\x00"):
+        assert produce("k\0v\n", "nul", *options).status == 0
+    assert on_broker("consume", "nul", "--exit-at-end").out == "k\0v\nk\0v\nv\n"
+
+
+def aged(topic: str, *ages_days: int) -> str:
+    times_ms = (int(time.time() - each * 86_400) * 1000 for each in ages_days)
+    return "".join(
+        json.dumps({"topic": topic, "timestamp": e, "value": ""}) + "\n" for e in times_ms
+    )
+
+
+@pytest.mark.parametrize("exists", [True, False])
+def test_a_file_with_an_expired_record_is_refused_before_any_write(on_broker, produce, exists):
+    topic = f"aged-{exists}"
+    if exists:
+        on_broker("topic", "create", topic)
+    status, _, err = produce(aged(topic, 1, 30), *JSON)
+    assert (status, err.startswith("minikafka: line 2: ")) == (1, True)
+    assert (topic in on_broker("topic", "list").out) == exists
+    assert on_broker(*shlex.split(err.split("`")[1])[1:]).status == 0
+    assert produce(aged(topic, 1, 30), *JSON) == (0, "", "2 records acknowledged\n")
+    assert len(backup(on_broker, topic).splitlines()) == 2
+
+
+@pytest.mark.usefixtures("on_broker")
+def test_a_pipe_stops_at_the_first_expired_record():
+    status, _, err = run_process("produce", *JSON, stdin=aged("piped", 1, 30, 1).encode())
+    assert (status, "`tail -n +2`" in err) == (1, True)
+    assert err.startswith("1 record acknowledged\nminikafka: line 2: ")
+
+
+@pytest.mark.parametrize(
+    ("config", "options", "status"),
+    [
+        ("retention.ms=86400000", (), 1),
+        ("retention.ms=86400000", ("--allow-expired",), 0),
+        ("retention.ms=8640000000", (), 0),
+        ("cleanup.policy=compact", (), 0),
+        ("message.timestamp.type=LogAppendTime", (), 0),
+    ],
+)
+def test_the_configs_of_the_topic_decide_what_has_expired(
+    on_broker, produce, config, options, status
+):
+    topic = config.replace("=", "-") + "".join(options)
+    on_broker("topic", "create", topic, "-c", config)
+    line = aged("other", 30).replace('"value"', '"key": "k", "value"')
+    assert produce(line, topic, *JSON, *options).status == status

@@ -8,7 +8,6 @@ import lzma
 import os
 import shutil
 import sys
-import tarfile
 from functools import partial
 from pathlib import Path
 
@@ -177,39 +176,41 @@ def _avro_container() -> bytes:
     return file.getvalue()
 
 
-PACKERS = {
-    "gzip -dc": lambda _: gzip.compress(TEXT),
-    "bzip2 -dc": lambda _: bz2.compress(TEXT),
-    "xz -dc": lambda _: lzma.compress(TEXT),
-    "zstd -dc": lambda _: compress(CompressionType.zstd, TEXT),
-    "lz4 -dc": lambda _: compress(CompressionType.lz4, TEXT),
-    "unzip": partial(_archive, "zip"),
+BINARY = {
+    "gzip": lambda _: gzip.compress(TEXT),
+    "bzip2": lambda _: bz2.compress(TEXT),
+    "xz": lambda _: lzma.compress(TEXT),
+    "zstd": lambda _: compress(CompressionType.zstd, TEXT),
+    "lz4": lambda _: compress(CompressionType.lz4, TEXT),
+    "zip": partial(_archive, "zip"),
     "tar": partial(_archive, "tar"),
-    "fastavro": lambda _: _avro_container(),
-    "duckdb": lambda _: b"PAR1\x15\x04\x15\n\x15PAR1",
-    "7z": lambda _: b"7z\xbc\xaf\x27\x1c\x00\x04\n",
+    "Avro": lambda _: _avro_container(),
+    "PNG": lambda _: b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR",
+    "without NUL": lambda _: b"\x08\x96\x01\n\x02hi",
+    "UTF-32": lambda _: "a\n".encode("utf-32"),
 }
 
 
-@pytest.mark.parametrize("unpack", PACKERS)
-async def test_a_packed_file_is_refused_before_its_first_line(tmp_path: Path, unpack: str) -> None:
-    path, packed = tmp_path / "input", PACKERS[unpack](tmp_path)
-    path.write_bytes(packed)
-    with path.open("rb") as file, pytest.raises(Failure, match=unpack):
+@pytest.mark.parametrize("kind", BINARY)
+async def test_binary_input_is_refused_before_its_first_line(tmp_path: Path, kind: str) -> None:
+    path, data = tmp_path / "input", BINARY[kind](tmp_path)
+    path.write_bytes(data)
+    with path.open("rb") as file, pytest.raises(Failure, match="binary"):
         await anext(byte_lines(file.fileno()))
-    assert b"\n".join(await _read(path, is_raw=True)) == packed.removesuffix(b"\n")
-
-
-async def test_an_archive_of_gnu_tar_is_refused(tmp_path: Path) -> None:
-    """Its signature differs from that of POSIX, which Python writes by default."""
-    with tarfile.open(tmp_path / "input", "w", format=tarfile.GNU_FORMAT) as archive:
-        archive.addfile(tarfile.TarInfo("orders.jsonl"))
-    with pytest.raises(Failure, match="tar archive"):
-        await _read(tmp_path / "input")
+    assert b"\n".join(await _read(path, is_raw=True)) == data.removesuffix(b"\n")
 
 
 @pytest.mark.parametrize(
-    "line", [b"PAR1 is a gene", b"BZh9", b"PK", b"Obj", b"m" * 257 + b"ustard"]
+    "line",
+    [
+        b"PAR1 is a gene",
+        b"BZh9",
+        b"PK",
+        b"Obj",
+        b"m" * 257 + b"ustard",
+        b"8=FIX\x019=5",
+        b"s\xfc\xdf",
+    ],
 )
 async def test_text_that_resembles_a_signature_is_read(tmp_path: Path, line: bytes) -> None:
     (tmp_path / "input").write_bytes(line + b"\n")
