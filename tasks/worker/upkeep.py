@@ -33,6 +33,7 @@ from ...client.work.shares.group import (
 )
 from ...client.work.statistics import WorkStatistics
 from ...client.work.supervisor import SideTask, Supervisor
+from ...hosting.shell_command import shell_command
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ...transport.errors import UnsupportedByCluster
@@ -194,8 +195,8 @@ class Upkeep(AdminClient):
             raise KafkaError.of(
                 ErrorCode.NON_EMPTY_GROUP,
                 f"{old}, and {count} jobs that it has finished behind unfinished ones would run "
-                f"again: run such a worker once more, or accept that with `minikafka group delete "
-                f"{self._group}`",
+                f"again: run such a worker once more, or accept that with "
+                f"`{shell_command('minikafka group delete', self._group)}`",
             )
         try:
             await self.delete_groups([self._group])
