@@ -10,11 +10,12 @@ count, because the clients try again.
 An even seed draws faults that docs/network.md tolerates, and checks the pauses that the page
 states. No client may get an error.
 
-plan        what a seed draws, and the bounds on slow nodes
-faults      the faults that heal before the slowness, and those that occur during it
-tolerated   the faults of docs/network.md, with their pauses
-operations  what the clients do, and the check that nothing is lost or stored twice
-traffic     the same clients under a steady load, with the delay of each operation
-cluster     nodes with host names and default options, and the check of pauses
-world       runs a plan, and checks the bounds and the invariants of `tests/sim`
+plan           what a seed draws, and the bounds on slow nodes
+faults         the faults that heal before the slowness, and those that occur during it
+tolerated      the faults of docs/network.md, with their pauses
+former_leader  one more of them, in which clients move between two leaders of a partition
+operations     what the clients do, and the check that nothing is lost or stored twice
+traffic        the same clients under a steady load, with the delay of each operation
+cluster        nodes with host names and default options, and the check of pauses
+world          runs a plan, and checks the bounds and the invariants of `tests/sim`
 """

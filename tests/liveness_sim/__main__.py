@@ -12,7 +12,9 @@ def run_seed(seed: int, _: Namespace) -> Outcome:
     world = LivenessWorld(seed, draw(seed))
     violations = world.run()
     maxima = {f"% of the bound on slow nodes: {k}": 100 * v for k, v in world.shares.items()}
-    maxima |= {f"s of pause, {fault}: {kind}": s for (fault, kind), s in world.pauses_s.items()}
+    for (fault, kind), pause_s in world.pauses_s.items():
+        name = f"s of pause, {fault}: {kind if kind in ('write', 'job') else 'others'}"
+        maxima[name] = max(pause_s, maxima.get(name, 0))
     return Outcome(violations, f"{world.plan}; {world.loop.now_s:.0f} s", maxima=maxima)
 
 

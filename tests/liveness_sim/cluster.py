@@ -12,7 +12,7 @@ from random import Random
 from typing import Any
 
 from ..queue_sim.environment import simulated_environment
-from ..sim.cluster import CLIENT_PORT, CONTROL_PORT, SimulatedCluster, node_name, voters
+from ..sim.cluster import CLIENT_PORT, CONTROL_PORT, WAIT_S, SimulatedCluster, node_name, voters
 from ..sim.machine import Machine
 from ..support.parts import parts_of
 from .traffic import Traffic
@@ -41,6 +41,8 @@ class NetworkWorld(SimulatedCluster):
         self.violations: list[str] = []
         self.pauses_s: dict[tuple[str, str], float] = {}
         """The longest delay, by fault and kind of probe."""
+        self.excused_until_s = 0.0
+        """The delay of a probe counts only from this time."""
         self.traffic: Traffic
         self._spare_hosts = (f"127.0.9.{each}" for each in count(1))
         self.loop.set_exception_handler(lambda _, context: self.violations.append(str(context)))
@@ -57,6 +59,15 @@ class NetworkWorld(SimulatedCluster):
     @property
     def bootstrap(self) -> str:
         return ",".join(f"{machine.name}:{CLIENT_PORT}" for machine in self.machines)
+
+    @property
+    def variant(self) -> int:
+        """Selects the kinds of group. The lowest bit of the seed selects the kind of plan."""
+        return self.seed // 2
+
+    def spawn(self, work: Awaitable[None]) -> asyncio.Task[None]:
+        """Start a task whose error is a violation."""
+        return asyncio.create_task(self._reporting(work))
 
     def play(self, story: Callable[["NetworkWorld"], Awaitable[None]]) -> list[str]:
         """Start the nodes, run the story, and return the violations."""
@@ -81,12 +92,7 @@ class NetworkWorld(SimulatedCluster):
 
     async def start_traffic(self) -> None:
         """Start the clients, and wait until all of them work."""
-        self.traffic = Traffic(
-            self.bootstrap,
-            lambda work: asyncio.create_task(self._reporting(work)),
-            share=self.seed % 3 != 2,
-            protocol=("classic", "consumer")[self.seed % 2],
-        )
+        self.traffic = Traffic(self.bootstrap, self.spawn, self.variant)
         await self.traffic.start()
         await asyncio.sleep(2)
         await self._finish_probes("the start")
@@ -100,7 +106,13 @@ class NetworkWorld(SimulatedCluster):
             self.pauses_s[fault, kind] = max(pause_s, self.pauses_s.get((fault, kind), 0))
             if pause_s > limits_s[kind]:
                 self.violations.append(f"{fault}: a {kind} at {began_s:.1f} s took {pause_s:.1f} s")
-        assert not self.traffic.stored_twice
+
+    async def check_records(self) -> None:
+        """End the traffic, and check that none of its records is lost or stored twice."""
+        self.traffic.is_idle = True
+        await self._finish_probes("the end")
+        async with asyncio.timeout(WAIT_S):
+            self.violations += await self.traffic.lost_or_doubled()
 
     async def heal(self) -> None:
         """Start the nodes that are off, and wait until all replicas are in sync."""
@@ -133,6 +145,11 @@ class NetworkWorld(SimulatedCluster):
         for pair in links:
             vars(self.network.link(*pair)).update(values)
 
+    def partitions_led_by(self, machine: Machine) -> list[int]:
+        """Return the partitions of "orders" that a node leads, as far as it knows."""
+        topic = parts_of(machine.node).controller.image.topics["orders"]
+        return [n for n, e in topic.partitions.items() if e.leader == machine.config.node_id]
+
     def partition_epochs(self) -> list[int]:
         """Return the epochs of the partitions of "orders", which rise if any node is fenced."""
         topic = parts_of(self.machine(1).node).controller.image.topics["orders"]
@@ -140,14 +157,14 @@ class NetworkWorld(SimulatedCluster):
 
     async def _finish_probes(self, fault: str) -> list[tuple[str, float, float]]:
         """Wait for the probes so far; return the kind, the start and the delay of each."""
-        probes = dict(self.traffic.probes)
+        await asyncio.sleep(0)  # The tasks that were just started add their probes.
+        probes, self.traffic.probes = self.traffic.probes, []
         await self.until(
-            lambda: all(each.ended_s for each in probes.values()),
-            lambda: (fault, next(each for each in probes.values() if not each.ended_s)),
+            lambda: all(each.ended_s for each in probes),
+            lambda: (fault, next(each for each in probes if not each.ended_s)),
         )
-        for key in probes:
-            del self.traffic.probes[key]
-        return [(e.kind, e.began_s, e.ended_s - e.began_s) for e in probes.values()]
+        since_s = self.excused_until_s
+        return [(e.kind, e.began_s, e.ended_s - max(e.began_s, since_s)) for e in probes]
 
     async def _reporting(self, work: Awaitable[None]) -> None:
         try:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import count
 
@@ -13,13 +13,15 @@ from minikafka.tasks import Queue, QueueWorker
 from minikafka.tasks.sending import Sender
 
 PARTITIONS = range(3)
-ENQUEUE_TIMEOUT_S = 60
 PROTOCOLS = ("classic", "consumer")
 Operation = Callable[[], Awaitable[None]]
 
 
 class Clients:
     """Long-lived clients, and operations that create their own. Each record has a new number."""
+
+    orders = NewTopic("orders", len(PARTITIONS), 3)
+    enqueue_timeout_s = 60
 
     def __init__(self, servers: str, spawn: Callable, seed: int) -> None:
         self.of_old_clients: dict[str, Operation] = {
@@ -49,19 +51,18 @@ class Clients:
         self._producer = Producer(**self._options)
         self._transactional: Producer | None = None
         self._reader = self._new_member("shipping", PROTOCOLS[seed % 2])
-        self._committer = self._new_member("audit", PROTOCOLS[1 - seed % 2])
+        self._committers = [self._new_member("audit", PROTOCOLS[1 - seed % 2])]
         share = seed % 3 != 2
         queue = Queue("mail", share=share, partitions=len(PARTITIONS), **self._options)
         self._task = queue.task(name="work")(self._work)
-        self._sender = Sender(queue.cluster, queue.topic, ENQUEUE_TIMEOUT_S, share)
+        self._sender = Sender(queue.cluster, queue.topic, self.enqueue_timeout_s, share)
         self._worker = QueueWorker(queue, concurrency=Tasks(16))
 
     async def start(self) -> None:
         """Create the topics, and start the clients."""
         await self._admin.start()
-        topics = [NewTopic(each, len(PARTITIONS), 3) for each in ("orders", "bills")]
-        await self._admin.create_topics(topics)
-        for client in self._producer, self._reader, self._committer, self._worker:
+        await self._admin.create_topics([self.orders, NewTopic("bills", len(PARTITIONS), 3)])
+        for client in self._producer, self._reader, *self._committers, self._worker:
             await client.start()
         self._tasks = [self._spawn(self._worker.run()), self._spawn(self._keep_reading())]
 
@@ -70,15 +71,20 @@ class Clients:
         for task in self._tasks:
             task.cancel()
         await asyncio.wait(self._tasks)
-        clients = self._worker, self._reader, self._committer, self._producer, self._transactional
-        await asyncio.gather(*(e.close() for e in (*clients, self._admin, self._sender) if e))
+        clients = self._worker, self._reader, *self._committers, self._producer, self._admin
+        await asyncio.gather(
+            *(e.close() for e in (*clients, self._transactional, self._sender) if e)
+        )
 
     async def lost_or_doubled(self) -> Iterator[str]:
         """Read all records, and compare them with those that were acknowledged."""
         stored = Counter[tuple[str, int]]()
         options = {"auto_offset_reset": "earliest", "isolation_level": "read_committed"}
         async with Consumer("orders", "bills", **self._options, **options) as consumer:
-            partitions = [TopicPartition(e, n) for e in ("orders", "bills") for n in PARTITIONS]
+            topics = await self._admin.describe_topics(["orders", "bills"])
+            partitions = [
+                TopicPartition(e.name, n) for e in topics for n in range(len(e.partitions))
+            ]
             # Unlike the consumer's, these ends include a transaction that still lacks markers.
             ends = await self._admin.list_offsets(dict.fromkeys(partitions, -1))
             for partition, end in ends.items():
@@ -94,15 +100,25 @@ class Clients:
             if stored[topic, number] != expected[topic]
         )
 
-    async def _send(self, producer: Producer, partition: int) -> int:
-        number = next(self._numbers)
-        await producer.send_and_wait("orders", b"%d" % number, partition=partition)
+    async def transact(self, producer: Producer, pauses_s: Sequence[float] = (0,)) -> None:
+        """In one transaction, write a new number to each partition of "bills" before each pause."""
+        numbers = [next(self._numbers) for _ in pauses_s]
+        async with producer.transaction():
+            for number, pause_s in zip(numbers, pauses_s, strict=True):
+                for partition in PARTITIONS:
+                    await producer.send("bills", b"%d" % number, partition=partition)
+                await asyncio.sleep(pause_s)
+        self._acknowledged.update(("bills", each) for each in numbers)
+
+    async def _send(self, producer: Producer, partition: int, number: int) -> int:
+        sent = await producer.send_and_wait("orders", b"%d" % number, partition=partition)
         self._acknowledged.add(("orders", number))
-        return number
+        return sent.offset
 
     async def _write(self, producer: Producer | None = None) -> list[int]:
-        sending = (self._send(producer or self._producer, each) for each in PARTITIONS)
-        return await asyncio.gather(*sending)
+        producer, numbers = producer or self._producer, [next(self._numbers) for _ in PARTITIONS]
+        await asyncio.gather(*(self._send(producer, *each) for each in enumerate(numbers)))
+        return numbers
 
     async def _write_with_new_producer(self) -> None:
         async with Producer(**self._options) as producer:
@@ -117,7 +133,8 @@ class Clients:
             self._received[int(record.value)].set()
 
     async def _commit(self) -> None:
-        await self._committer.commit(await self._committer.getone())
+        for member in self._committers:
+            await member.commit(await member.getone())
 
     def _new_member(self, group_id: str, protocol: str) -> Consumer:
         return Consumer(
@@ -138,18 +155,18 @@ class Clients:
 
     async def _transact(self) -> None:
         """After an error, a new producer takes over the transactional id."""
-        number, producer, self._transactional = next(self._numbers), self._transactional, None
+        producer, self._transactional = self._transactional, None
         producer = producer or await Producer(**self._options, transactional_id="billing").start()
-        async with producer.transaction():
-            for partition in PARTITIONS:
-                await producer.send("bills", b"%d" % number, partition=partition)
-        self._acknowledged.add(("bills", number))
+        await self.transact(producer)
         self._transactional = producer
 
     async def _run_job(self) -> None:
         number = next(self._numbers)
-        await self._sender.send([self._task.job(number)])
+        await self._enqueue(number)
         await self._received[number].wait()
+
+    async def _enqueue(self, number: int) -> None:
+        await self._sender.send([self._task.job(number)])
 
     async def _work(self, number: int) -> None:
         self._received[number].set()

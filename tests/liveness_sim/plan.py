@@ -1,6 +1,7 @@
 """What a seed draws, and how long an operation may take with it.
 
-A cluster is slow in one of these ways, which docs/network.md states as its model:
+With an even seed, a fast cluster meets two tolerated faults, one after the other. With an odd seed,
+it is slow in one of these ways, which docs/network.md states as its model:
 
     mix        any of: slow flushes, pauses of processes in no fixed order, slow links
     follower   the flushes of one node take any time; it is not the controller
@@ -13,10 +14,13 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from random import Random
+from typing import NamedTuple
 
 from ..sim.files import FLUSH_S
 from ..sim.starving import SLICES, Slices
 from .faults import EARLIER, FAILURES
+from .former_leader import former_leader
+from .tolerated import ALONE, OVERLAPPED, SECOND_FAULTS
 
 RANGES_S = {"flush_s": (0.02, 2), "pause_s": (0.1, 1.6), "round_trip_s": (0.01, 0.2)}
 FOLLOWER_FLUSH_S = (2, 30)
@@ -62,6 +66,27 @@ class Slowness:
         return f"{self.flush_s:.2f}/{self.pause_s:.2f}@{self.share:.0%}/{self.round_trip_s:.2f}"
 
 
+class Episode(NamedTuple):
+    """A tolerated fault."""
+
+    fault: Callable
+    hits_controller: bool = False
+    then: Callable | None = None
+    """The second fault, during the first."""
+    is_idle: bool = False
+    """Whether the clients send nothing until both have begun."""
+
+    def __str__(self) -> str:
+        words = [
+            self.fault.__name__,
+            "of the",
+            "controller" if self.hits_controller else "follower",
+        ]
+        words += ["while idle"] * self.is_idle
+        words += [f"with a {self.then.__name__}"] if self.then else []
+        return " ".join(words)
+
+
 @dataclass
 class Plan:
     """One run. The first of `nodes` is for the node that is the controller when it begins."""
@@ -73,6 +98,12 @@ class Plan:
     """Whether the cluster is created on the slow machines."""
     earlier: list[Callable] = field(default_factory=list)
     failures: list[Callable] = field(default_factory=list)
+    is_quiet: bool = False
+    """Whether the clients create no topics and groups around a fault, which could end a stall."""
+    episodes: list[Episode] = field(default_factory=list)
+    """A plan with these has no slowness."""
+    adds_partitions: bool = False
+    """Whether producers add each partition to a transaction by a request, as librdkafka does."""
 
     @property
     def unit_s(self) -> float:
@@ -90,8 +121,12 @@ class Plan:
         return limits_s
 
     def __str__(self) -> str:
+        if self.episodes:
+            protocol = "; AddPartitionsToTxn" * self.adds_partitions
+            return ", then ".join(map(str, self.episodes)) + protocol
         words = [self.turns] if self.turns else [*self.nodes]
         words += ["secure"] * self.is_secure + ["from the start"] * self.starts_slow
+        words += ["quiet"] * self.is_quiet
         words += [f"after {each.__name__}" for each in self.earlier]
         words += [f"then {each.__name__}" for each in self.failures]
         return " ".join(map(str, words))
@@ -100,6 +135,9 @@ class Plan:
 def draw(seed: int) -> Plan:
     """Return the plan of a seed."""
     random = Random(f"plan {seed}")
+    if seed % 2 == 0:
+        episodes = [_draw_episode(random) for _ in range(2)]
+        return Plan(episodes=episodes, adds_partitions=random.random() < 0.4)
     plan = Plan([Slowness() for _ in range(random.choice((3, 3, 5)))])
     plan.is_secure = random.random() < 0.5
     plan.earlier = random.sample(EARLIER, random.randrange(3))
@@ -112,7 +150,19 @@ def draw(seed: int) -> Plan:
         _draw_mix(random, plan.nodes)
         plan.starts_slow = not plan.earlier and random.random() < 0.6
         plan.failures = random.choices(FAILURES, k=random.choice((1, 1, 2)))
+    plan.is_quiet = random.random() < 0.4
     return plan
+
+
+def _draw_episode(random: Random) -> Episode:
+    hits_controller = random.random() < 0.5
+    kind = random.choices(("alone", "overlapped", "former leader"), (3, 6, 1))[0]
+    if kind == "alone":
+        return Episode(random.choice(ALONE), hits_controller)
+    if kind == "former leader":
+        return Episode(former_leader, hits_controller=True, is_idle=random.random() < 0.6)
+    then = random.choice((None, *SECOND_FAULTS, *SECOND_FAULTS))
+    return Episode(random.choice(OVERLAPPED), hits_controller, then, random.random() < 0.4)
 
 
 def _draw_mix(random: Random, nodes: list[Slowness]) -> None:

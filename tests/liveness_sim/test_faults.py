@@ -26,14 +26,9 @@ def test_clients_keep_working(fault, role):
         await world.start_traffic()
         controller = world.controller
         await fault(world, controller if role == "controller" else world.others(controller)[0])
+        await world.check_records()
 
     assert NetworkWorld().play(story) == []
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("seed", range(1, 21))
-def test_random_faults(seed):
-    assert NetworkWorld(seed).play(tolerated.random_story) == []
 
 
 def test_a_new_cluster_forms_although_a_name_server_is_dead():

@@ -1,11 +1,15 @@
 """Some seeds of the search, and proof that it can fail."""
 
+from itertools import product
+
 import pytest
 
 from minikafka.broker.replica.lease.state import Lease
 
 from . import faults, plan
+from .former_leader import former_leader
 from .plan import Plan, Slowness, draw
+from .tolerated import FAULTS, OVERLAPPED, SECOND_FAULTS
 from .world import LivenessWorld
 
 
@@ -14,12 +18,25 @@ def test_a_slow_cluster_keeps_working(seed):
     assert LivenessWorld(seed, draw(seed)).run() == []
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(2, 61, 2))
+def test_the_pauses_of_tolerated_faults_are_short(seed):
+    assert LivenessWorld(seed, draw(seed)).run() == []
+
+
 def test_the_seeds_draw_every_fault_and_every_kind_of_cluster():
-    plans = [draw(seed) for seed in range(1, 101)]
+    plans = [draw(seed) for seed in range(1, 201, 2)]
     assert {each for e in plans for each in e.earlier} == set(faults.EARLIER)
     assert {each for e in plans for each in e.failures} == set(faults.FAILURES)
-    assert len({(len(e.nodes), e.is_secure, e.starts_slow) for e in plans}) == 8
+    assert len({(len(e.nodes), e.is_secure, e.starts_slow, e.is_quiet) for e in plans}) == 16
     assert any(each.turns for each in plans)
+
+
+def test_the_seeds_draw_every_tolerated_fault_with_every_second_fault():
+    episodes = [each for seed in range(2, 501, 2) for each in draw(seed).episodes]
+    assert {each.fault for each in episodes} == {*FAULTS, former_leader}
+    combinations = product(OVERLAPPED, (False, True), (None, *SECOND_FAULTS), (False, True))
+    assert set(combinations) <= set(episodes)
 
 
 def test_an_operation_that_exceeds_its_bound_is_reported(monkeypatch):

@@ -1,4 +1,6 @@
-"""Runs a plan. In each phase, all operations repeat until each has succeeded within its bound.
+"""Runs a plan: its tolerated faults, or else the phases of a slow cluster.
+
+In each phase, all operations repeat until each has succeeded within its bound.
 
     start            the nodes create their cluster, perhaps on slow machines
     earlier faults   up to two, each of which heals
@@ -10,14 +12,15 @@ After each iteration of the event loop, `Watch` and `Leases` check the nodes tha
 """
 
 import asyncio
-import logging
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from unittest.mock import patch
 
 from minikafka import KafkaError
+from minikafka.client.produce import transactional_sender
 
 from ..sim.files import FLUSH_S
 from ..sim.leases import Leases
@@ -26,7 +29,7 @@ from ..sim.process import Process
 from ..sim.starving import starve, starve_at_random
 from ..sim.watch import Watch
 from ..support.parts import parts_of
-from .cluster import NEAR_S, NetworkWorld
+from .cluster import NEAR_S, NetworkWorld, log
 from .operations import Clients, Operation
 from .plan import UNITS, Plan
 
@@ -35,7 +38,6 @@ HEALING_S = 90
 """The bound of each operation around an earlier fault, during which it may have to wait."""
 MIN_SLOW_S = 10
 TLS_ROUND_TRIPS = 1
-log = logging.getLogger("minikafka.simulation")
 
 
 class Stopped(Exception):
@@ -52,7 +54,8 @@ class LivenessWorld(NetworkWorld):
         secret.write_text("the secret of a simulated cluster")
         super().__init__(seed, len(plan.nodes), cluster_secret_file=str(secret) * plan.is_secure)
         self.plan = plan
-        self.network.handshake_round_trips = TLS_ROUND_TRIPS * plan.is_secure
+        if not plan.episodes:
+            self.network.handshake_round_trips = TLS_ROUND_TRIPS * plan.is_secure
         self.shares: dict[str, float] = {}
         """The largest share of its bound that each operation has used during the slowness."""
         self.watch, self.leases = Watch(self.machines), Leases(self.machines)
@@ -64,7 +67,12 @@ class LivenessWorld(NetworkWorld):
 
     def run(self) -> list[str]:
         """Run the plan, and return the violations."""
-        with self._folder, self.leases.checking_acknowledgements():
+        feature = "unknown" if self.plan.adds_partitions else transactional_sender.FEATURE
+        with (
+            self._folder,
+            self.leases.checking_acknowledgements(),
+            patch.object(transactional_sender, "FEATURE", feature),
+        ):
             violations = self.play(LivenessWorld._story)
         return [*self.watch.violations, *sorted(self.leases.violations), *violations]
 
@@ -73,13 +81,25 @@ class LivenessWorld(NetworkWorld):
 
     async def _story(self) -> None:
         try:
-            await self._play_plan()
+            await (self._play_episodes() if self.plan.episodes else self._play_phases())
         except* Stopped as stopped:
             self.violations += _messages(stopped)
 
-    async def _play_plan(self) -> None:
+    async def _play_episodes(self) -> None:
+        await self.heal()
+        await self.start_traffic()
+        for fault, hits_controller, then, is_idle in self.plan.episodes:
+            self.traffic.is_idle = is_idle
+            await asyncio.sleep(self.random.random())
+            controller = self._newest_leader()
+            victim = controller if hits_controller else self.random.choice(self.others(controller))
+            log.info("VICTIM %s", victim.name)
+            await (fault(self, victim) if then is None else fault(self, victim, then))
+        await self.check_records()
+
+    async def _play_phases(self) -> None:
         plan = self.plan
-        self._clients = Clients(self.bootstrap, self._spawn, self.seed)
+        self._clients = Clients(self.bootstrap, self.spawn, self.variant)
         healing_s = dict.fromkeys(UNITS, HEALING_S)
         if plan.starts_slow:
             self._slow_down()
@@ -87,11 +107,11 @@ class LivenessWorld(NetworkWorld):
             self._speed_up()
         await self._attempt("start", self._repair, healing_s)
         await self._clients.start()
-        await self._phase(healing_s)
+        await self._phase(healing_s, is_calm=True)
         for fault in plan.earlier:
             await self._phase(healing_s, partial(self._earlier_fault, fault))
         self._slow_down()
-        await self._phase(plan.limits_s(), partial(asyncio.sleep, MIN_SLOW_S))
+        await self._phase(plan.limits_s(), partial(asyncio.sleep, MIN_SLOW_S), is_calm=True)
         for failure in plan.failures:
             await self._fail_and_return(failure)
         self._speed_up()
@@ -132,10 +152,16 @@ class LivenessWorld(NetworkWorld):
         limits_s: Mapping[str, float],
         event: Callable[[], Awaitable[None]] | None = None,
         election: Operation | None = None,
+        *,
+        is_calm: bool = False,
     ) -> None:
-        """Repeat the operations until each has begun after the event, and has succeeded."""
+        """Repeat the operations until each has begun after the event, and has succeeded.
+
+        `is_calm` says that the phase has no fault, so that a quiet plan tries all operations too.
+        """
         has_happened, is_over = asyncio.Event(), asyncio.Event()
-        operations = self._clients.of_old_clients | self._clients.rare
+        rare = self._clients.rare if is_calm or not self.plan.is_quiet else {}
+        operations = self._clients.of_old_clients | rare
         missing = operations.keys() & limits_s.keys()
 
         async def repeat(name: str) -> None:
@@ -205,12 +231,12 @@ class LivenessWorld(NetworkWorld):
         log.info("SLOW %s", {machine.name: str(each) for machine, each in nodes.items()})
         self._is_slow, self._starving = True, []
         if self.plan.turns:
-            self._starving.append(self._spawn(starve(self.machines, self.plan.turns, self.random)))
+            self._starving.append(self.spawn(starve(self.machines, self.plan.turns, self.random)))
         for machine, slowness in nodes.items():
             machine.set_flush_s(slowness.flush_s)
             if slowness.pause_s:
                 pauses = starve_at_random(machine, slowness.pause_s, slowness.share, self.random)
-                self._starving.append(self._spawn(pauses))
+                self._starving.append(self.spawn(pauses))
             for other in self.others(machine):
                 delay_s = max(slowness.round_trip_s, nodes[other].round_trip_s) / 2
                 link = [(machine.host, other.host)]
@@ -233,9 +259,6 @@ class LivenessWorld(NetworkWorld):
             return quorum.epoch, quorum.is_leader
 
         return max(self.machines, key=rank)
-
-    def _spawn(self, work: Awaitable[None]) -> asyncio.Task[None]:
-        return asyncio.create_task(self._reporting(work))
 
     async def _poll(self, condition: Callable[[], bool]) -> None:
         while not condition():

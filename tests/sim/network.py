@@ -98,6 +98,10 @@ class Network(Medium):
         near.open(protocol)
         return near, protocol
 
+    def connections_to(self, host: str) -> list[Transport]:
+        """Return the connecting ends of the open connections to the listeners of a host."""
+        return [e for e in self._transports if e.peer[0] == host and e.peer in self._listeners]
+
     def _free_port(self) -> int:
         self._next_port += 1
         return self._next_port

@@ -51,18 +51,21 @@ class Pipe:
         self._to = to
         self._queue: deque[tuple[float, bytes | None]] = deque()
         self._last_s = 0.0
-        self._sent_s = -1.0
+        self.sent_s = -1.0
+        """When the last item was sent."""
+        self.is_silent = False
+        """Whether all items are lost."""
         self._timer: asyncio.TimerHandle | None = None
 
     def send(self, item: bytes | None) -> None:
         """Send bytes, END or RESET."""
         self.unread_bytes += len(item or b"")
         now_s = self._medium.loop.time()
-        if item and self._sent_s == now_s and self._queue and self._queue[-1][1]:
+        if item and self.sent_s == now_s and self._queue and self._queue[-1][1]:
             when_s, data = self._queue[-1]
             self._queue[-1] = when_s, (data or b"") + item
             return
-        self._sent_s = now_s
+        self.sent_s = now_s
         self._last_s = max(self._last_s, now_s + self._link.draw_delay_s())
         self._queue.append((self._last_s, item))
         self._arm()
@@ -98,6 +101,9 @@ class Pipe:
         self._timer = None
         if not self._queue or not self._link.is_open:
             self._arm()
+            return
+        if self.is_silent:
+            self._queue.clear()
             return
         when_s, item = self._queue.popleft()
         random = self._medium.random
@@ -196,6 +202,15 @@ class Transport(asyncio.Transport):
         self.outgoing.send(RESET)
         self.incoming.cut_short()
         self.incoming.send(RESET)
+
+    def fall_silent(self) -> None:
+        """Lose all packets of this connection, as when a NAT has forgotten it."""
+        self.outgoing.is_silent = self.incoming.is_silent = True
+
+    def reset(self) -> None:
+        """Let both kernels give up the connection now, even if no packet gets through."""
+        self.arrive(RESET)
+        self._other.arrive(RESET)
 
     def read_by_peer(self, count: int) -> None:
         """Note that the peer has read `count` bytes, and resume writing if possible."""
