@@ -137,6 +137,8 @@ class Connection(asyncio.BufferedProtocol):
         self.opened_s = loop.time()
         self.heard_s = self.opened_s
         """When the last bytes arrived, in the time of the event loop."""
+        self.throttled_until_s = -math.inf
+        """Until when a quota keeps the broker from reading requests."""
         self.is_wrong_broker = False
         """Whether the handshake has reached another broker than the expected one."""
         self.grace_end_s = -math.inf
@@ -166,7 +168,6 @@ class Connection(asyncio.BufferedProtocol):
         self._receiver = FrameReceiver(FrameBuffers(MAX_RESPONSE_BYTES), MAX_RESPONSE_BYTES)
         self._pending: deque[_PendingRequest] = deque()
         self._next_correlation_id = 0
-        self._throttled_until_s = -math.inf
         self._records_heard_s = -math.inf
         """When a part of an incomplete response to a fetch last arrived."""
         self._close_reason: str | None = None
@@ -439,7 +440,7 @@ class Connection(asyncio.BufferedProtocol):
             pending.timer.cancel()
         if throttle_ms := getattr(response, "throttle_time_ms", 0):
             until_s = self._loop.time() + throttle_ms / 1000
-            self._throttled_until_s = max(self._throttled_until_s, until_s)
+            self.throttled_until_s = max(self.throttled_until_s, until_s)
         if not pending.future.done():
             pending.future.set_result(response)
 
@@ -447,7 +448,7 @@ class Connection(asyncio.BufferedProtocol):
         self, pending: _PendingRequest, sent_s: float, timeout_ms: int, waits_for_quota: bool
     ) -> None:
         """Fail a request without a response, and close the connection unless it is delayed."""
-        delayed_until_s = min(self._throttled_until_s, sent_s + MAX_QUOTA_DELAY_MS / 1000)
+        delayed_until_s = min(self.throttled_until_s, sent_s + MAX_QUOTA_DELAY_MS / 1000)
         transfer_end_s = self._records_heard_s + timeout_ms / 1000
         now_s, end_s = self._loop.time(), max(delayed_until_s + timeout_ms / 1000, transfer_end_s)
         is_delayed = now_s < end_s

@@ -7,6 +7,7 @@ a response or a new connection is late, `Network` does this every LATE_MS:
     refresh the metadata, from another broker if there is one
     close the connection if the metadata has replaced its broker; the caller sends the request again
     look up the broker's name, and close its connections if it has moved to another address
+    replace the connection if only it is silent; see `silent_connections`
 
 None of this applies to the changes of an AdminClient, because they are never sent again.
 """

@@ -91,7 +91,7 @@ async def test_a_late_broker_that_responds_keeps_its_connection_and_is_asked_aga
     world.names.addresses["node-1"] = [world.machine(2).host]
     await connection.negotiate_versions(1000)
     response = connection.submit(MetadataRequest(topics=[]), MetadataResponse, 1000)
-    network._request_is_late(connection, ())
+    network._request_is_late(connection, (), world.loop.now_s)
     await response
     await asyncio.sleep(1)
     assert not connection.is_closed
