@@ -28,14 +28,16 @@ import time
 from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Generator, Iterable, Mapping, Sequence
 from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta
 from random import Random, SystemRandom
 from types import TracebackType
-from typing import Final, Literal, Self, Unpack
+from typing import Final, Literal, Self, SupportsIndex, Unpack
 
 from ..protocol.assignors import ASSIGNORS, Assignor
 from ..protocol.offset_reset import duration_ms
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
+from .consume.deserializing import Deserializer, record_deserializer
 from .consume.feed import PartitionFeed
 from .consume.fetcher import FetcherSettings
 from .consume.positions import READ_COMMITTED, READ_UNCOMMITTED, PositionSettings
@@ -48,7 +50,7 @@ from .consume.session import (
     RebalanceListener,
     SessionSettings,
 )
-from .consume.subscription import Deserializer, Loan, PartitionState, Subscription, TopicSelection
+from .consume.subscription import Loan, PartitionState, Subscription, TopicSelection
 from .errors import ClientNotRunning, KafkaError, KafkaTimeout, last_error
 from .group.coordinator import Coordinator
 from .group.member import MemberSettings
@@ -87,8 +89,9 @@ class Consumer(Client[ConsumerSession]):
     Without a `group_id`, it reads all partitions of its topics, also those added later, and commits
     nothing.
 
-    If a record cannot be deserialized, each attempt to read it raises an error with its offset,
-    until `seek(*error.seek_to)` continues after it. Other partitions can still be read.
+    If a record cannot be deserialized, each attempt to read it raises DeserializationError, until
+    `seek(*error.seek_to)` continues after it. `error.record` has its bytes. Other partitions can
+    still be read.
     """
 
     _is_unfinished = False
@@ -200,8 +203,7 @@ class Consumer(Client[ConsumerSession]):
             max_decompressed_bytes=max_decompressed_bytes,
             check_crcs=check_crcs,
             positions=PositionSettings(reset_to, isolation),
-            key_deserializer=key_deserializer,
-            value_deserializer=value_deserializer,
+            deserialize=record_deserializer(key_deserializer, value_deserializer),
         )
         protocol = value_of(GROUP_PROTOCOLS, "group_protocol", group_protocol)
         _check_protocol_options(
@@ -378,9 +380,7 @@ class Consumer(Client[ConsumerSession]):
         while True:
             state = await self._wait_for_records(deadline_ms)
             if state is None:
-                self._returned = {}
-                self._timeout = KafkaTimeout(self._timeout_message(timeout_ms))
-                raise self._timeout
+                raise self._timed_out(timeout_ms)
             for record in state.decoding or ():
                 self._returned = record
                 return record
@@ -512,6 +512,8 @@ class Consumer(Client[ConsumerSession]):
         before its first read, so seek in `RebalanceListener.on_partitions_assigned`.
         """
         name = TopicPartition(*partition)
+        if isinstance(offset, datetime):
+            raise TypeError("seek() takes an offset: for a datetime, call seek_to_time()")
         if self._running is not None and self._running.awaits_first_assignment:
             raise ValueError(
                 f"partition {name.topic}-{name.partition} is not assigned to this consumer yet, "
@@ -538,6 +540,14 @@ class Consumer(Client[ConsumerSession]):
         have no committed offset. The consumer logs a warning for the others.
         """
         await self._seek_to(LATEST, partitions)
+
+    async def seek_to_time(self, time: datetime | int, *partitions: Partition) -> None:
+        """Continue at the first record from this time on, in these partitions or in all.
+
+        `time` is a datetime with a time zone, or ms since 1970. A partition whose records are all
+        older continues at its end. For "all" in a group, see `seek_to_beginning`.
+        """
+        await self._seek_to(_timestamp_ms(time), partitions)
 
     def pause(self, *partitions: Partition) -> None:
         """Stop fetching and returning records of these partitions, until `resume`.
@@ -583,13 +593,14 @@ class Consumer(Client[ConsumerSession]):
         return await self._offsets_at(LATEST, partitions)
 
     async def offsets_for_times(
-        self, times_ms: Mapping[TopicPartition, int]
+        self, times_ms: Mapping[TopicPartition, datetime | int]
     ) -> dict[TopicPartition, OffsetAndTimestamp | None]:
-        """Return the first record at or after each time in ms since 1970; None if there is none."""
+        """Return the first record at or after each time; None if there is none.
+
+        A time is a datetime with a time zone, or ms since 1970.
+        """
         network = self._require_running().network
-        if any(time_ms < 0 for time_ms in times_ms.values()):
-            raise ValueError("times are in ms since 1970 and must not be negative")
-        times = {TopicPartition(*name): time_ms for name, time_ms in times_ms.items()}
+        times = {TopicPartition(*name): _timestamp_ms(time) for name, time in times_ms.items()}
         found = await list_offsets(network, times, self._settings.timeout_ms, self._isolation)
         return {name: each if each.offset >= 0 else None for name, each in found.items()}
 
@@ -685,6 +696,12 @@ class Consumer(Client[ConsumerSession]):
                 self.seek(state.name, record.offset)
         self._returned = None
 
+    def _timed_out(self, timeout_ms: int) -> KafkaTimeout:
+        """Return the error of a call that got no record."""
+        self._returned = {}
+        self._timeout = KafkaTimeout(self._timeout_message(timeout_ms))
+        return self._timeout
+
     def _timeout_message(self, timeout_ms: int) -> str:
         """Return the message for a timeout: which topics had no records, or why there are none."""
         names = ", ".join(sorted({name.topic for name in self.assignment()}))
@@ -710,10 +727,11 @@ class Consumer(Client[ConsumerSession]):
         if not partitions and not self.assignment():
             await self._require_running().prepare_seek(time)
         names = [TopicPartition(*each) for each in partitions] or list(self.assignment())
-        offsets = await self._offsets_at(time, names)
+        ends = await self._offsets_at(LATEST, names) if time >= 0 else {}
+        offsets = await self._offsets_at(time, names)  # after the ends, so that none is skipped
         self._restart_replaced()  # These offsets are from the new topics.
         for name, offset in offsets.items():
-            self.seek(name, offset)
+            self.seek(name, offset if offset >= 0 else ends[name])
 
     def _note_transactional_offset(self, name: TopicPartition, offset: int) -> bytes:
         """Return the topic id of an offset that a producer sends to a transaction."""
@@ -742,6 +760,7 @@ class Consumer(Client[ConsumerSession]):
             return
         self._lifetime.check_loop()
         running.is_ending = True
+        self._unconfirmed()  # The program may have taken nothing from a loan.
         self._is_unfinished = has_failed and self._returned is not None
         try:
             # This consumer must still run, because the rebalance listener may commit offsets.
@@ -757,7 +776,8 @@ class Consumer(Client[ConsumerSession]):
         self._subscription.withdraw_offer()
         last = self._returned.last_taken if isinstance(self._returned, Loan) else self._returned
         if isinstance(last, ConsumerRecord):
-            self._returned = last = {TopicPartition(last.topic, last.partition): last.offset}
+            last = {TopicPartition(last.topic, last.partition): last.offset}
+        self._returned = last
         return {} if last is None else last
 
     @contextmanager
@@ -841,6 +861,20 @@ def reset_time(option: str, wall_clock: Callable[[], float]) -> Callable[[], int
             f"(such as by_duration:PT1H for the last hour), not {option!r}"
         )
     return lambda: max(int(wall_clock() * 1000) - age_ms, 0)
+
+
+def _timestamp_ms(time: object) -> int:
+    """Return a time of the program in ms since 1970; raises TypeError or ValueError."""
+    time_ms = time
+    if isinstance(time, datetime):
+        if time.utcoffset() is None:
+            raise ValueError(f"{time} has no time zone: add one, as in datetime.now(UTC)")
+        time_ms = (time - datetime(1970, 1, 1, tzinfo=UTC)) // timedelta(milliseconds=1)
+    if not isinstance(time_ms, SupportsIndex):
+        raise TypeError(f"a time must be a datetime, or an int of ms since 1970, not {time!r}")
+    if int(time_ms) < 0:
+        raise ValueError(f"times are in ms since 1970 and must not be negative, but this is {time}")
+    return int(time_ms)
 
 
 def _assignors(names: AssignorName | Sequence[AssignorName]) -> tuple[Assignor, ...]:

@@ -8,12 +8,13 @@
     ClientNotRunning       the client was used before start(), after close(), or in another loop
     NoOffset               a partition has no position, and `auto_offset_reset` is "none"
     LogTruncation          the same, after the cluster lost records that this consumer had read
+    DeserializationError   a deserializer has raised an error; this one has the record's bytes
 
 All are subclasses of KafkaError, so that one `except` catches every error of the cluster and the
 client. Their messages say what to do.
 """
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from ..protocol.errors import ErrorCode, KafkaError, error_class
 from ..transport.errors import (
@@ -31,12 +32,16 @@ from ..transport.errors import (
     WrongSecurityProtocol,
 )
 
+if TYPE_CHECKING:
+    from .record import ConsumerRecord
+
 __all__ = [
     "AuthenticationFailed",
     "CannotConnect",
     "CertificateExpired",
     "ClientCertificateRejected",
     "ClientNotRunning",
+    "DeserializationError",
     "KafkaError",
     "KafkaTimeout",
     "LogTruncation",
@@ -68,6 +73,12 @@ class LogTruncation(NoOffset):
 
     offset: int | None = None
     """The first offset with another record, to which to seek; None if it is unknown."""
+
+
+class DeserializationError(error_class(ErrorCode.INVALID_RECORD)):
+    """A deserializer has raised `__cause__`; `record` has the key and the value as bytes."""
+
+    record: "ConsumerRecord"
 
 
 ProducerFenced: Final = error_class(ErrorCode.PRODUCER_FENCED)

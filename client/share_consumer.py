@@ -34,7 +34,8 @@ from ..protocol.compression import MAX_DECOMPRESSED_BYTES
 from ..protocol.errors import KafkaError
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
-from .consume.subscription import Deserializer, TopicSelection
+from .consume.deserializing import Deserializer
+from .consume.subscription import TopicSelection
 from .errors import ClientNotRunning, KafkaTimeout, UnsupportedByCluster, last_error
 from .group.coordinator import Coordinator
 from .group.driver import MembershipDriver
@@ -74,8 +75,8 @@ class ShareConsumer(Client[ShareParts]):
 
     The consumer fetches only while a call waits for records. `getone` and `async for` fetch as many
     as the program processes in 0.1 seconds, at least one. Records that cannot be decoded are
-    released, so they end at the delivery limit: one call raises the KafkaError, and the next one
-    goes on.
+    released, so they end at the delivery limit: one call raises DeserializationError, and the next
+    one goes on.
     """
 
     _yield_at_ms = 0

@@ -4,23 +4,30 @@ import asyncio
 import contextlib
 import functools
 import inspect
+import os
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from itertools import compress, islice
 from typing import Any, Final, Self
 
 from ...protocol.topic_partition import TopicPartition
 from .. import consumer
+from ..consume.deserializing import RecordDeserializer
 from ..consume.session import RebalanceListener, threaded_change
-from ..errors import ClientNotRunning
+from ..errors import ClientNotRunning, DeserializationError
 from ..lifecycle.threads import in_thread
 from ..options.config import options_of
 from ..record import ConsumerRecord
 from ..work.real_time import monotonic_s
 from .background_loop import background_loop
-from .lending import NO_OFFER, LendingConsumer, Offer
+from .lending import LendingConsumer, Offer
+from .turn import Turn
 from .wrappers import blocking, finishing, in_loop, same_options, starting
 
 FOR_EVER_MS: Final = 10**12
+_HAS_GIL: Final[bool] = getattr(sys, "_is_gil_enabled", lambda: True)()
+
+_Batches = dict[TopicPartition, list[ConsumerRecord]]
 
 
 class _ThreadedListener(RebalanceListener):
@@ -49,25 +56,9 @@ class _ThreadedListener(RebalanceListener):
             await result
 
 
-class _AsyncioConsumer(LendingConsumer):
-    """The consumer behind a blocking one."""
-
-    def put_back_one(self, result: tuple[ConsumerRecord, Offer]) -> None:
-        """Undo `getone_and_lend`."""
-        record, _ = result
-        self._put_back([record])
-
-    def put_back_many(self, batches: dict[TopicPartition, list[ConsumerRecord]]) -> None:
-        """Undo `getmany`."""
-        self._put_back(records[0] for records in batches.values())
-
-    async def close_after(self, error: BaseException | None) -> None:
-        """Close; `error` is the exception that the calling thread handles."""
-        await self._close(error)
-
-
 _subscribe = in_loop(consumer.Consumer.subscribe)
-_close_after = finishing(_AsyncioConsumer.close_after)
+_close_after = finishing(LendingConsumer.close_after)
+_put_back = in_loop(LendingConsumer.put_back)
 
 
 class Consumer:
@@ -75,9 +66,13 @@ class Consumer:
 
     @same_options(consumer.Consumer)
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.asyncio_client = _AsyncioConsumer(*args, **kwargs)
+        self.asyncio_client = LendingConsumer(*args, **kwargs)
         self.background = background_loop()
-        self._offer = NO_OFFER
+        self._deserialize: RecordDeserializer = self.asyncio_client.deserialize or (lambda raw: raw)
+        self._turn = Turn(self.asyncio_client.timeout_ms)
+        self._next: tuple[ConsumerRecord, ConsumerRecord, Offer, Iterable[ConsumerRecord]] | None
+        self._next = None
+        """The record that was last prepared: as bytes, deserialized, its offer and its ticket."""
 
     @classmethod
     def from_config(cls, config: Mapping[str, object], *topics: str) -> Self:
@@ -105,24 +100,21 @@ class Consumer:
 
     def getone(self, timeout_ms: int | None = None) -> ConsumerRecord:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
-        wrapped = self.asyncio_client
+        offer = self.asyncio_client.offer
         try:
-            self.background.check_caller()
-            offer = self._offer
-            is_offered = monotonic_s() < offer.until_s
+            if offer is None or monotonic_s() >= offer.until_s or os.getpid() != offer.process_id:
+                ticket = ()
+            else:
+                ticket = self._ticket(offer)
         except BaseException:
             # After Ctrl-C here, `close` has to commit, as it does after an interrupted wait.
-            self._offer = NO_OFFER
-            with contextlib.suppress(ClientNotRunning, RuntimeError):  # from `check_caller` again
-                self.background.run(wrapped.note_interrupted_read())
+            with contextlib.suppress(ClientNotRunning, RuntimeError):  # from `check_caller`
+                self.background.run(self.asyncio_client.note_interrupted_read())
             raise
-        if is_offered:
-            # Not `next`: Python raises KeyboardInterrupt after a call, which would lose the record.
-            for record in offer.records:
-                return record
-        call = wrapped.getone_and_lend(timeout_ms)
-        record, self._offer = self.background.run(call, wrapped.put_back_one)
-        return record
+        # Not `next`: Python raises KeyboardInterrupt after a call, which would lose the record.
+        for record in ticket:
+            return record
+        return self._getone_of_new_offer(timeout_ms)
 
     def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None
@@ -133,7 +125,16 @@ class Consumer:
         arrive.
         """
         wrapped = self.asyncio_client
-        return self.background.run(wrapped.getmany(timeout_ms, max_records), wrapped.put_back_many)
+        batches = self.background.run(wrapped.getmany(timeout_ms, max_records), wrapped.put_back)
+        if not batches or wrapped.deserialize is None:
+            return batches
+        try:
+            return self._turn.run(self._deserialize_all, batches)
+        except DeserializationError:
+            raise
+        except BaseException:
+            _put_back(self, batches)
+            raise
 
     def subscribe(
         self,
@@ -161,6 +162,7 @@ class Consumer:
     seek = in_loop(consumer.Consumer.seek)
     seek_to_beginning = blocking(consumer.Consumer.seek_to_beginning)
     seek_to_end = blocking(consumer.Consumer.seek_to_end)
+    seek_to_time = blocking(consumer.Consumer.seek_to_time)
     pause = in_loop(consumer.Consumer.pause)
     resume = in_loop(consumer.Consumer.resume)
     paused = in_loop(consumer.Consumer.paused)
@@ -171,3 +173,65 @@ class Consumer:
     end_offsets = blocking(consumer.Consumer.end_offsets)
     offsets_for_times = blocking(consumer.Consumer.offsets_for_times)
     partitions_for_topic = blocking(consumer.Consumer.partitions_for_topic)
+
+    def _getone_of_new_offer(self, timeout_ms: int | None) -> ConsumerRecord:
+        wrapped, began_s = self.asyncio_client, monotonic_s()
+        timeout_ms = wrapped.timeout_ms if timeout_ms is None else timeout_ms
+        while True:  # Another thread may take the records, or the loop may withdraw them.
+            self.background.run(wrapped.lend(timeout_ms, int((monotonic_s() - began_s) * 1000)))
+            for record in self._ticket(wrapped.offer) if wrapped.offer else ():
+                return record
+
+    def _ticket(self, offer: Offer) -> Iterable[ConsumerRecord]:
+        """Return an iterator whose first step takes a record, unless the offer has ended."""
+        if self.asyncio_client.deserialize is None:
+            ticket = offer.records
+        else:
+            ticket = self._turn.run(self._deserialize_next, offer)
+        # Without the GIL, only the loop can take a record in one atomic step.
+        return ticket if _HAS_GIL else self.background.run(_first_of(ticket), self._undo)
+
+    def _undo(self, records: list[ConsumerRecord]) -> None:
+        self.asyncio_client.put_back({TopicPartition(*each[:2]): [each] for each in records})
+
+    def _deserialize_next(self, offer: Offer) -> Iterable[ConsumerRecord]:
+        """Return the ticket for the next record; all threads get the same one."""
+        raw, last = offer.loan.next_record, self._next
+        if raw is None or not offer.is_open:
+            return ()
+        if last is not None and last[0] is raw:
+            _, record, last_offer, ticket = last
+            if last_offer is offer:
+                return ticket
+        else:
+            try:
+                record = self._deserialize(raw)
+            except DeserializationError as error:
+                self.background.run(self.asyncio_client.stop_loan(offer.loan, error))
+                raise
+        ticket = compress((record,), offer.records)  # It runs no Python code, so it is atomic.
+        self._next = raw, record, offer, ticket
+        return ticket
+
+    def _deserialize_all(self, batches: _Batches) -> _Batches:
+        """Return the records up to the first error in each partition; without any, raise it."""
+        done: _Batches = {}
+        errors: list[DeserializationError] = []
+        known, deserialize = self._next, self._deserialize
+        for name, raws in batches.items():
+            records = [known[1]] if known is not None and known[0] is raws[0] else []
+            try:
+                records.extend(map(deserialize, raws[len(records) :]))
+            except DeserializationError as error:
+                errors.append(error)
+            if records:
+                done[name] = records
+        if errors:
+            self.background.run(self.asyncio_client.stop_batches(errors, bool(done)))
+        if not done:
+            raise errors[0]
+        return done
+
+
+async def _first_of(records: Iterable[ConsumerRecord]) -> list[ConsumerRecord]:
+    return list(islice(records, 1))

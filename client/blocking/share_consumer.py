@@ -9,12 +9,16 @@ from typing import Any, Self
 
 from ...protocol.topic_partition import TopicPartition
 from .. import share_consumer
+from ..consume.deserializing import error_of
 from ..errors import KafkaError
 from ..options.config import options_of
 from ..record import ShareRecord
 from .background_loop import background_loop
 from .consumer import FOR_EVER_MS
+from .turn import Turn
 from .wrappers import finishing, in_loop, same_options, starting
+
+_Batches = dict[TopicPartition, list[ShareRecord]]
 
 
 class _AsyncioShareConsumer(share_consumer.ShareConsumer):
@@ -23,6 +27,9 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self._thread = threading.local()
+        self._feed.lends_bytes = True
+        self.has_deserializers = self._feed.has_deserializers
+        self.turn = Turn(self._timeout_ms)
 
     def taker(self) -> object:
         """Return a weak reference that stands for the calling thread, and ends with it."""
@@ -47,10 +54,18 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
         for record in filter(self.holds, records):
             self.acknowledge(record, "release")
 
+    async def release_undecodable(
+        self, records: list[ShareRecord], later: Iterable[KafkaError]
+    ) -> None:
+        """Release records that cannot be deserialized; the next calls raise these errors."""
+        self.release(records)
+        self._require_running().fetcher.errors.extend(later)
+
     def _has_ended(self, taker: Any) -> bool:
         return taker() is None
 
 
+_release = in_loop(_AsyncioShareConsumer.release)
 _acknowledge = in_loop(share_consumer.ShareConsumer.acknowledge)
 
 
@@ -93,7 +108,14 @@ class ShareConsumer:
         """
         wrapped = self.asyncio_client
         call = wrapped.getmany_for(wrapped.taker(), timeout_ms, max_records)
-        return self.background.run(call, lambda batches: wrapped.release(chain(*batches.values())))
+        batches = self.background.run(call, lambda raw: wrapped.release(chain(*raw.values())))
+        if not batches or not wrapped.has_deserializers:
+            return batches
+        try:
+            return wrapped.turn.run(self._deserialize, batches)
+        except BaseException:
+            _release(self, chain(*batches.values()))
+            raise
 
     def acknowledge(
         self, record: ShareRecord, kind: share_consumer.AcknowledgeType = "accept"
@@ -121,4 +143,34 @@ class ShareConsumer:
     def _getone(self, timeout_ms: int | None, loop: object) -> ShareRecord:
         wrapped = self.asyncio_client
         call = wrapped.getone_for(wrapped.taker(), timeout_ms, loop)
-        return self.background.run(call, lambda record: wrapped.release([record]))
+        raw = self.background.run(call, lambda raw: wrapped.release([raw]))
+        if not wrapped.has_deserializers:
+            return raw
+        try:
+            batches = wrapped.turn.run(self._deserialize, {TopicPartition(*raw[:2]): [raw]})
+            ((record,),) = batches.values()
+        except BaseException:
+            _release(self, [raw])
+            raise
+        return record
+
+    def _deserialize(self, batches: _Batches) -> _Batches:
+        """Return the records that the deserializers accept; without any, raise the first error."""
+        done: _Batches = {}
+        failed: list[ShareRecord] = []
+        errors: list[KafkaError] = []
+        for name, raws in batches.items():
+            for raw in raws:
+                try:
+                    record = self.asyncio_client.deserialized(raw)
+                except Exception as cause:  # noqa: BLE001 - a user's function may raise anything
+                    failed.append(raw)
+                    errors.append(error_of(raw, cause))
+                else:
+                    done.setdefault(name, []).append(record)
+        if failed:
+            later = errors if done else errors[1:]
+            self.background.run(self.asyncio_client.release_undecodable(failed, later))
+        if not done:
+            raise errors[0]
+        return done

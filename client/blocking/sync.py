@@ -16,9 +16,8 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
   serialized record consists of `bytes`, has less than 16 KiB, and finds room in the buffer. It does
   wait if the producer has a serializer that is not known to be pure (`serializers.pure`), a
   partitioner function or a `transactional_id`, and with gevent.
-- `Consumer.getone` and `for` pass through that thread once for many records, unless the consumer
-  has a deserializer that is not known to be pure (`serializers.pure`). Positions and commits
-  cover only the records that the program has been given.
+- `Consumer.getone` and `for` pass through that thread once for many records. Positions and
+  commits cover only the records that the program has been given.
 - All classes are thread-safe. A consumer hands each record to one thread only. If several threads
   read from it, auto-commit also covers records that some of them are still processing. To lose
   none after a crash, use a consumer for each thread.
@@ -26,7 +25,10 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
   So may a logging handler, also for the client's own warnings. `flush` and `close` wait for the
   callbacks; `result` does not. A callback that is added to a finished future runs at once, perhaps
   before those of earlier records.
-- Serializers, deserializers and partitioners run in the thread of the background loop. A blocking
+- Deserializers run in the thread that asks for the record, once for each record unless they are
+  interrupted. A consumer runs one at a time, so they may have state. A thread that waits for
+  another one's deserializer raises KafkaTimeout after `default_api_timeout_ms`.
+- Serializers and partitioners run in the thread of the background loop. A blocking
   call from there would wait for itself, so it raises RuntimeError. If they block the thread for 30
   seconds, all calls that wait for it raise KafkaTimeout. As an exception, `send` runs the
   serializers in the caller's thread if all of them are pure.

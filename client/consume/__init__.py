@@ -2,6 +2,7 @@
 
 session           a running consumer: connects the other parts, and follows its group's assignment
 subscription      the partitions that it reads, and their fetched records
+deserializing     applies the deserializers to records
 start             the rule for where reading starts
 positions         collects the facts for that rule, and looks up offsets
 first_assignment  remembers end offsets and seeks from before a member has partitions

@@ -4,7 +4,7 @@ A member gets partitions only while the program asks for records, which may be l
 Two things from before that time decide where a partition without a committed offset starts:
 
     the end offsets at the start       so that "latest" includes the records written since then
-    seek_to_beginning, seek_to_end     which had no partitions to apply to yet
+    a seek to a time or to either end  which had no partitions to apply to yet
 
 Neither applies to later assignments. In a group that never commits, a member that takes over a
 partition after a week would otherwise read that week's records again.
@@ -39,7 +39,7 @@ class LogEnd(NamedTuple):
 
 
 class Start(NamedTuple):
-    """What was noted for one partition; `seek_time` is EARLIEST or LATEST."""
+    """What was noted for one partition; `seek_time` is as in ListOffsets."""
 
     seek_time: int | None = None
     end: LogEnd | None = None
@@ -51,7 +51,7 @@ class FirstAssignment:
     """The start positions of one member; each can be taken once."""
 
     def __init__(self) -> None:
-        self._seek_time: int | None = None
+        self.seek_time: int | None = None
         self._ends: dict[TopicPartition, LogEnd] = {}
         self._is_complete = True
         self._until_ms: int | None = None
@@ -64,7 +64,7 @@ class FirstAssignment:
 
     def seek(self, time: int) -> None:
         """Note a seek of all partitions, which replaces all that was noted before."""
-        self._seek_time, self._ends = time, {}
+        self.seek_time, self._ends = time, {}
 
     def note_ends(self, ends: Mapping[TopicPartition, LogEnd], *, is_complete: bool = True) -> None:
         """Note end offsets; a partition that already has one keeps it."""
@@ -78,7 +78,7 @@ class FirstAssignment:
         if owned and now_ms < self._until_ms:
             for name in owned:
                 end = self._ends.get(name)
-                self._starts[name] = Start(self._seek_time, end, not (end or self._is_complete))
+                self._starts[name] = Start(self.seek_time, end, not (end or self._is_complete))
             self._until_ms, self._ends = now_ms, {}
         self.forget(self._starts.keys() - owned)
 

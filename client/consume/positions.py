@@ -403,8 +403,9 @@ class Positions:
         times = {state.name: state.reset_to or 0 for state, _ in asked}
         epochs = {name: self._network.metadata.leader_epoch(*name) for name in times}
         found = await self.offsets_at(times, leader_wait_ms)
-        # With "latest", only a topic that may have been hidden starts at a time.
-        hidden = [name for name in found if times[name] >= 0 and self.starts_at_end]
+        # With "latest", only a seek, or a topic that may have been hidden, starts at a time.
+        dated = [name for name in found if 0 <= times[name] != self.first_assignment.seek_time]
+        hidden = dated if self.starts_at_end else []
         oldest = await self._list_offsets(dict.fromkeys(hidden, EARLIEST), leader_wait_ms)
         for state, seeks in asked:
             if state.seeks == seeks and (each := found.get(state.name)):

@@ -187,7 +187,7 @@ class ConsumerSession:
         return is_member and self.fetcher.positions.first_assignment.is_pending
 
     async def prepare_seek(self, time: int) -> None:
-        """Let a seek to EARLIEST or LATEST include the partitions that are not assigned yet."""
+        """Let a seek to a time, as in ListOffsets, include the partitions not assigned yet."""
         positions = self.fetcher.positions
         if self.awaits_first_assignment:
             positions.first_assignment.seek(time)

@@ -34,6 +34,7 @@ def choose_start(facts: Facts) -> OffsetAndMetadata | int | None:
     | worker    | a worker gets back a partition that has no commit   | its previous start         |
     | beginning | `seek_to_beginning()` came before the first read    | the oldest record          |
     | end       | `seek_to_end()` came before the first read          | the end at that call       |
+    | time      | `seek_to_time()` came before the first read         | that time                  |
     | added     | without a group, the partition was added to a topic | the oldest record          |
     | new       | with `"latest"`, the partition or its topic is new  | the oldest record          |
     | hidden    | with `"latest"`, the topic may have been hidden     | when it was last absent    |
@@ -48,6 +49,7 @@ def choose_start(facts: Facts) -> OffsetAndMetadata | int | None:
         "worker": (facts.worker_start is not None, facts.worker_start),
         "beginning": (facts.seek_time == EARLIEST, EARLIEST),
         "end": (facts.seek_time == LATEST, facts.noted_end or facts.new_since or LATEST),
+        "time": (facts.seek_time is not None, facts.seek_time),
         "added": (facts.is_added_without_group, EARLIEST),
         "new": (is_new and (facts.new_since == EARLIEST or facts.is_recreated), EARLIEST),
         "hidden": (is_new, facts.new_since),

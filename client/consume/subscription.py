@@ -4,7 +4,7 @@
     PartitionState   one of them: position, fetched batches, errors
     TopicSelection   the subscribed topics, by name or by pattern
     RecordDecoder    turns fetched batches into consumer records
-    Loan             records that are decoded ahead, for another thread to take
+    Loan             records that are unpacked ahead, for another thread to take
 
     position      the offset of the next record to hand out      moves with each record, and seek
     fetch offset  the offset to request from the leader next     moves with each response
@@ -29,10 +29,10 @@ import re
 import sys
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping, Sized
 from itertools import chain, islice, repeat
 from operator import length_hint
-from typing import Any, Final
+from typing import Final
 
 from ...protocol.api.fetch import AbortedTransaction
 from ...protocol.batch import BatchHeader
@@ -43,8 +43,10 @@ from ...protocol.primitives import NO_EPOCH, ZERO_UUID, ProtocolError
 from ...protocol.records import iterate_columns
 from ...protocol.topic_partition import TopicPartition
 from ..delay.steps import PREFIX as DELAY_PREFIX
+from ..errors import DeserializationError
 from ..network.metadata import TopicInfo
 from ..record import CREATE_TIME, LOG_APPEND_TIME, ConsumerRecord, OffsetAndMetadata
+from .deserializing import RecordDeserializer, make_record
 
 MAX_FORMER_PARTITIONS: Final = 100_000
 """How many topic ids of partitions that are no longer assigned a consumer remembers."""
@@ -95,13 +97,17 @@ class Subscription:
         self.withdraw_offer()
         self.epoch += 1
 
-    def offer(self, loan: "Loan") -> Iterator[ConsumerRecord]:
-        """Return an iterator over a loan for other threads; it ends at `withdraw_offer`."""
+    def offer(self, loan: "Loan") -> tuple[Iterator[ConsumerRecord], Sized]:
+        """Return an iterator over a loan for other threads, and a list that is not empty.
+
+        `withdraw_offer` ends the iterator, and empties the list.
+        """
         self.withdraw_offer()
+        loan.offered_at = loan.taken_count
         self._offered = [loan.rest] * length_hint(loan.rest)
         # This runs no Python code, so a thread checks the offer and takes a record in one atomic
         # step. With a flag, it could pass the check, and take its record after the last commit.
-        return map(next, self._offered)
+        return map(next, self._offered), self._offered
 
     def withdraw_offer(self) -> None:
         """Let other threads take no more records; the rest of the loan stays in its partition."""
@@ -323,6 +329,11 @@ class PartitionState:
         self.reset_to = None
         self.wants_committed = False
 
+    def stop_at(self, offset: int, error: KafkaError) -> None:
+        """Stay at a record that cannot be decoded, and keep its error until the user seeks."""
+        self.set_position(offset, self.position_epoch, self.checked_epoch)
+        self.error = error
+
     def reset(self, time: int) -> None:
         """Continue from the offset for this time, once it is known."""
         self.forget()
@@ -402,9 +413,6 @@ class TopicSelection:
         ]
 
 
-Deserializer = Callable[[bytes], Any]
-
-
 class RecordDecoder:
     """Decodes the records of consecutive batches, from the partition's position on.
 
@@ -420,17 +428,14 @@ class RecordDecoder:
         self,
         state: PartitionState,
         batches: list[tuple[bytes, BatchHeader]],
-        key_deserializer: Deserializer | None,
-        value_deserializer: Deserializer | None,
+        deserialize: RecordDeserializer | None,
         max_bytes: int = MAX_DECOMPRESSED_BYTES,
     ) -> None:
         """Decode lazily; `max_bytes` limits the decompressed size."""
 
         def open_at_position() -> Iterator[ConsumerRecord]:
             records = chain.from_iterable(_decode(state, batches, max_bytes))
-            if key_deserializer is None and value_deserializer is None:
-                return records
-            return _deserialize(state, records, key_deserializer, value_deserializer)
+            return records if deserialize is None else map(deserialize, records)
 
         self._state = state
         self._open = open_at_position
@@ -445,8 +450,8 @@ class RecordDecoder:
                 yield record
         except GeneratorExit:
             raise
-        except BaseException:
-            self._records = self._open()
+        except BaseException as error:
+            self._recover(error)
             raise
 
     def take(self, records: list[ConsumerRecord], count: int) -> None:
@@ -457,30 +462,42 @@ class RecordDecoder:
         state, taken = self._state, len(records)
         try:
             records.extend(islice(self._records, min(count, state.limit)))
-        except BaseException:
-            self._records = self._open()
+        except BaseException as error:
+            self._recover(error)
             raise
         finally:
             if len(records) > taken:
                 state.limit -= len(records) - taken
                 state.decode_offset = max(state.decode_offset or 0, records[-1].offset + 1)
 
+    def _recover(self, error: BaseException) -> None:
+        self._records = self._open()
+        if isinstance(error, DeserializationError):
+            self._state.stop_at(error.record.offset, error)
+
 
 class Loan:
-    """Decoded records that stand in for the decoder of their partition, until all are taken.
+    """Unpacked records that stand in for the decoder of their partition, until all are taken.
 
     Any thread may take a record from `rest`. Nothing else has to change with that, because the
     position follows from the number of records that are left. See blocking/lending.
     """
 
     def __init__(
-        self, state: PartitionState, records: list[ConsumerRecord], error: KafkaError | None = None
+        self,
+        state: PartitionState,
+        start: int,
+        records: list[ConsumerRecord],
+        error: KafkaError | None,
     ) -> None:
-        """The first record counts as taken. `error` is that of the record after the last."""
+        """`start` is the position before the records, and `error` that of the one after them."""
         self.decoder = state.decoding
         """Continues after the loan; None if the loan ends where a batch ends."""
-        self.rest = iter(records[1:])
+        self.rest = iter(records)
+        self.offered_at = 0
+        """The number of records that had been taken before the last offer."""
         self._state = state
+        self._start = start
         self._records = records
         self._error = error
 
@@ -490,30 +507,37 @@ class Loan:
         return len(self._records) - length_hint(self.rest)
 
     @property
-    def last_taken(self) -> ConsumerRecord:
-        """Return the last record that was taken."""
-        return self._records[self.taken_count - 1]
+    def next_record(self) -> ConsumerRecord | None:
+        """Return the first record that was not taken, if there is one."""
+        left = length_hint(self.rest)
+        return self._records[-left] if left else None
+
+    @property
+    def last_taken(self) -> ConsumerRecord | None:
+        """Return the last record that was taken from the last offer, if there is one."""
+        count = self.taken_count
+        return self._records[count - 1] if count > self.offered_at else None
 
     @property
     def position(self) -> int:
         """Return the offset after the last record that was taken."""
-        return self.last_taken.offset + 1
+        count = self.taken_count
+        return self._records[count - 1].offset + 1 if count else self._start
 
-    def __iter__(self) -> Iterator[ConsumerRecord]:
-        """Yield the remaining records; then end the loan, and raise its error."""
-        yield from self.rest
+    def end(self) -> None:
+        """Let the decoder continue after the last record, and raise the error there."""
         self._state.decoding = self.decoder
         if self._error is not None:
             raise self._error
 
+    def __iter__(self) -> Iterator[ConsumerRecord]:
+        """Yield the remaining records, and end the loan."""
+        yield from self.rest
+        self.end()
+
     def take(self, records: list[ConsumerRecord], count: int) -> None:
         """Append up to `count` records to the list."""
         records.extend(islice(self, count))
-
-
-# Twice as fast as the named tuple's own constructor. The type checker does not know its type.
-_make: Callable[[type[ConsumerRecord], tuple[Any, ...]], ConsumerRecord]
-_make = tuple.__new__  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
 
 
 def _decode(
@@ -536,7 +560,7 @@ def _decode(
                     for column in columns:
                         del column[:below]
                 fields = topic, partition, offsets, times, time_type, keys, values, headers, epoch
-                yield map(_make, kind, zip(*fields))  # noqa: B905 (a keyword makes it slower)
+                yield map(make_record, kind, zip(*fields))  # noqa: B905 (a keyword makes it slower)
         except TooLarge as error:
             remedy = ProtocolError(f"{error}, raise max_decompressed_bytes")
             code = ErrorCode.MESSAGE_TOO_LARGE
@@ -550,28 +574,6 @@ def _decode(
     state.decode_offset, state.decoding = next_offset, None
 
 
-def _deserialize(
-    state: PartitionState,
-    records: Iterator[ConsumerRecord],
-    key_deserializer: Deserializer | None,
-    value_deserializer: Deserializer | None,
-) -> Iterator[ConsumerRecord]:
-    for record in records:
-        topic, partition, offset, timestamp, timestamp_type, key, value, headers, epoch = record
-        try:
-            if key is not None and key_deserializer is not None:
-                key = key_deserializer(key)
-            if value is not None and value_deserializer is not None:
-                value = value_deserializer(value)
-        except Exception as error:
-            # A user's function may raise anything; the record must not be lost silently.
-            raise _stop_at(state, offset, offset + 1, ErrorCode.INVALID_RECORD, error) from error
-        yield _make(
-            ConsumerRecord,
-            (topic, partition, offset, timestamp, timestamp_type, key, value, headers, epoch),
-        )
-
-
 def _stop_at(
     state: PartitionState, offset: int, end: int, code: ErrorCode, error: Exception
 ) -> KafkaError:
@@ -579,11 +581,11 @@ def _stop_at(
 
     `end` is the offset after the records that cannot be decoded.
     """
-    state.set_position(offset, state.position_epoch, state.checked_epoch)
     message = f"{state} offset {offset} cannot be decoded: {error}; seek to {end} to go on"
-    state.error = KafkaError.of(code, message)
-    state.error.seek_to = (state.name, end)
-    return state.error
+    stop = KafkaError.of(code, message)
+    stop.seek_to = (state.name, end)
+    state.stop_at(offset, stop)
+    return stop
 
 
 class AbortedTransactions:

@@ -10,8 +10,7 @@ from typing import NamedTuple
 
 from ...protocol.api.share_acknowledge import ACCEPT, RELEASE
 from ...protocol.api.share_fetch import RECORD_LIMIT
-from ...protocol.errors import ErrorCode, KafkaError
-from ..consume.subscription import Deserializer
+from ..consume.deserializing import Deserializer, error_of
 from ..errors import ClientNotRunning
 from ..feed import Feed, Reader
 from ..group.driver import MembershipDriver
@@ -46,6 +45,8 @@ class ShareFeed(Feed):
         super().__init__(consumer, running)
         self._deserializers = deserializers
         self._require_running = require_running
+        self.lends_bytes = False
+        """Whether the caller deserializes the records, in its own thread."""
         self._changes: dict[str, object] = {}
         self.prepared: object = None
         """The `lifetime` for which a worker has configured the group; None without a worker."""
@@ -135,21 +136,22 @@ class ShareFeed(Feed):
     def from_buffer(self, fetcher: ShareFetcher, count: int) -> list[ShareRecord]:
         """Take records that are still locked; release those that a deserializer rejects."""
         records: list[ShareRecord] = []
+        is_raw = self.is_handed_over or self.lends_bytes
         while fetcher.buffer and len(records) < count:
             record = fetcher.buffer.popleft()
             if not fetcher.holds(record):
                 continue
             try:
-                records.append(record if self.is_handed_over else self.deserialized(record))
+                records.append(record if is_raw else self.deserialized(record))
             except Exception as cause:  # noqa: BLE001 - a user's function may raise anything
                 fetcher.acknowledge(record, RELEASE, None)
-                where = f"{record.topic}-{record.partition} offset {record.offset}"
-                error = KafkaError.of(
-                    ErrorCode.INVALID_RECORD, f"{where} cannot be decoded: {cause}"
-                )
-                error.__cause__ = cause
-                fetcher.errors.append(error)
+                fetcher.errors.append(error_of(record, cause))
         return records
+
+    @property
+    def has_deserializers(self) -> bool:
+        """Whether `deserialized` changes records."""
+        return any(self._deserializers)
 
     def deserialized(self, record: ShareRecord) -> ShareRecord:
         """Apply the deserializers to a record; raises their errors."""

@@ -23,18 +23,19 @@ class Takers:
     def __init__(self, has_ended: Callable[[Any], bool]) -> None:
         """`has_ended` tells whether the task or thread of a taker has ended."""
         self._has_ended = has_ended
-        self._taken: dict[object, tuple[dict[int, ShareRecord], object]] = {}
-        """The records by `id`, and the loop, of each taker."""
+        self._taken: dict[object, tuple[dict[object, ShareRecord], object]] = {}
+        """The records by delivery, and the loop, of each taker."""
 
     def take(self, taker: object, records: list[ShareRecord], loop: object = None) -> None:
         """Note the records that a taker gets; `loop` stands for its `for` loop, if it has one."""
         earlier, _ = self._taken.get(taker, ({}, None))  # of a call at the same time
-        self._taken[taker] = earlier | {id(record): record for record in records}, loop
+        self._taken[taker] = earlier | {_delivery(record): record for record in records}, loop
 
     def discard(self, record: ShareRecord) -> None:
         """Forget a record that the program has acknowledged itself."""
+        delivery = _delivery(record)
         for records, _ in self._taken.values():
-            records.pop(id(record), None)
+            records.pop(delivery, None)
 
     def commit(self, taker: object) -> Iterator[tuple[ShareRecord, int]]:
         """Like `finish`, for a taker that declares its records processed, even in a loop."""
@@ -54,3 +55,8 @@ class Takers:
         while self._taken:
             _, (records, _) = self._taken.popitem()
             yield from ((record, RELEASE) for record in records.values())
+
+
+def _delivery(record: ShareRecord) -> object:
+    """Identify a record, also in the copy that a blocking consumer has deserialized."""
+    return record[:3], record.delivery_count

@@ -1,6 +1,8 @@
 """Tests of the consumer with a real broker: positions, limits, pauses, restarts and options."""
 
 import asyncio
+import copy
+from datetime import datetime, timedelta, timezone
 from typing import Any
 
 import pytest
@@ -15,7 +17,7 @@ from minikafka import (
     TopicPartition,
 )
 from minikafka.client.consumer import reset_time
-from minikafka.client.errors import ClientNotRunning, KafkaTimeout, NoOffset
+from minikafka.client.errors import ClientNotRunning, DeserializationError, KafkaTimeout, NoOffset
 from minikafka.client.options.config import options_of
 from minikafka.protocol.errors import ErrorCode, InvalidRecord
 from minikafka.testing.broker import Broker
@@ -333,3 +335,43 @@ def test_an_error_lists_the_valid_values(option):
 def test_a_duration_can_be_set_by_java_name():
     config = {"auto.offset.reset": "by_duration:PT1.5S"}
     assert options_of(Consumer, config) == {"auto_offset_reset": "by_duration:PT1.5S"}
+
+
+async def test_the_error_of_a_deserializer_has_the_bytes_of_its_record(shared_broker):
+    shared_broker.produce("forwarded", b"no number", b"7", headers={"trace": b"1"})
+    options = {"key_deserializer": int, "value_deserializer": int}
+    async with consumer_of(shared_broker, "forwarded", **options) as consumer:
+        with pytest.raises(DeserializationError) as caught:
+            await consumer.getone()
+    record = caught.value.record
+    assert (record.key, record.value, record.headers) == (b"7", b"no number", (("trace", b"1"),))
+    assert isinstance(caught.value.__cause__, ValueError)
+    assert copy.deepcopy(caught.value).record == record
+
+
+@pytest.mark.parametrize("reset", ["earliest", "latest"])
+@pytest.mark.parametrize("is_member", [False, True])
+async def test_a_consumer_seeks_to_a_time(shared_broker, reset, is_member, caplog):
+    topic = f"timed-{reset}-{is_member}"
+    time = datetime.now(timezone(timedelta(hours=9))).replace(microsecond=123_000)
+    time_ms = round(time.timestamp() * 1000)
+    shared_broker.create_topic(topic, 2)
+    for partition, offset_ms in (0, -1), (0, 0), (0, 1), (1, -1):
+        shared_broker.produce(topic, "v", partition=partition, timestamp_ms=time_ms + offset_ms)
+    first, second = TopicPartition(topic, 0), TopicPartition(topic, 1)
+    options = {"group_id": topic if is_member else None, "auto_offset_reset": reset}
+    async with consumer_of(shared_broker, topic, **options) as consumer:
+        await consumer.seek_to_time(time)
+        assert [(await consumer.getone())[1:3] for _ in range(2)] == [(0, 1), (0, 2)]
+        assert await consumer.position(second) == 1
+        assert not caplog.messages
+        await consumer.seek_to_time(time_ms - 1, second)
+        assert (await consumer.getone())[1:3] == (1, 0)
+        found = await consumer.offsets_for_times({first: time, second: time})
+        assert (found[first].offset, found[second]) == (1, None)
+        with pytest.raises(ValueError, match="has no time zone"):
+            await consumer.seek_to_time(time.replace(tzinfo=None))
+        with pytest.raises(TypeError, match="must be a datetime"):
+            await consumer.offsets_for_times({first: "yesterday"})
+        with pytest.raises(TypeError, match="seek_to_time"):
+            consumer.seek(first, time)

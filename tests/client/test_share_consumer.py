@@ -4,12 +4,14 @@ import asyncio
 import contextlib
 import subprocess
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from minikafka import (
     AdminClient,
+    DeserializationError,
     ErrorCode,
     KafkaError,
     Producer,
@@ -201,3 +203,34 @@ async def test_a_program_that_never_closes_accepts_only_if_it_commits(queue, las
     assert done.stdout == b"0\n"
     assert done.stderr.count(b"\n") == done.stderr.count(b"call commit()") == 1 - first_left
     assert [number for number, _ in await queue.rest()] == list(range(first_left, 5))
+
+
+@pytest.mark.parametrize("read", ["getone", "getmany"])
+@pytest.mark.parametrize("error", [KeyboardInterrupt, ValueError])
+def test_a_blocking_deserializer_that_raises_accepts_no_record(servers, read, error):
+    def deserialize(data: bytes) -> int:
+        threads.append(threading.current_thread())
+        if len(threads) == 2:
+            raise error
+        return int(data)
+
+    def take_some() -> list[ShareRecord]:
+        if read == "getone":
+            return [member.getone()]
+        return [each for records in member.getmany(100, 3).values() for each in records]
+
+    queue, threads, records, errors = asyncio.run(Queue(servers).create()), [], [], []
+    asyncio.run(queue.write(range(5)))
+    with queue.member(sync.ShareConsumer, value_deserializer=deserialize) as member:
+        while len(records) < 5:
+            try:
+                records += take_some()
+            except (KeyboardInterrupt, DeserializationError) as caught:
+                errors.append(caught)
+        member.acknowledge(records[-1], "reject")
+        assert member.commit() == {}
+    assert sorted(each.value for each in records) == list(range(5))
+    assert [each.delivery_count for each in records if each.value == 1] == [2]
+    assert set(threads) == {threading.current_thread()}
+    assert len(errors) == 1
+    assert error is KeyboardInterrupt or errors[0].record.value == b"1"

@@ -38,8 +38,8 @@ class Interrupt(BaseException):
 
 
 def interrupt_a_read(_signal, frame) -> None:
-    """Raise in the caller's part of a read, and with gevent also while the loop decodes a loan."""
-    codes = {Consumer.getone.__code__, lending.LendingConsumer._offer_after.__code__}
+    """Raise in the caller's part of a read, and with gevent also while the loop makes a loan."""
+    codes = {Consumer.getone.__code__, lending.LendingConsumer._new_loan.__code__}
     for each, _ in traceback.walk_stack(frame):
         if each.f_globals.get("__package__") == "gevent":
             return  # An exception inside gevent's locks can leave their timer running.
@@ -101,7 +101,7 @@ class Run:
 
     def read_until_loan(self) -> TopicPartition:
         """Return a partition in which the first member has lent records left."""
-        lending.DECODE_S = self.random.choice([0.0001, 0.002])
+        lending.LOAN_RECORDS = self.random.choice([5, 2000])
         lending.OFFER_S = self.random.choice([0.01, 1000])  # A time limit could hide a fault.
         for _ in range(self.random.randrange(30)):
             self.read(self.first)

@@ -14,10 +14,16 @@ from unittest import mock
 
 import pytest
 
-from minikafka import ClientNotRunning, KafkaError, TopicPartition
+from minikafka import (
+    ClientNotRunning,
+    DeserializationError,
+    KafkaError,
+    KafkaTimeout,
+    TopicPartition,
+)
 from minikafka.client.blocking import lending
+from minikafka.client.blocking.turn import Turn
 from minikafka.client.consume import fetcher
-from minikafka.serializers import pure
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing import Cluster
 
@@ -33,7 +39,7 @@ TAKEN = 3
 @pytest.fixture(autouse=True)
 def _long_loans(monkeypatch):
     """Let no time limit hide a missing check."""
-    for name in ("DECODE_S", "OFFER_S", "TURN_S"):
+    for name in ("OFFER_S", "TURN_S"):
         monkeypatch.setattr(lending, name, 10**6)
 
 
@@ -68,7 +74,7 @@ def reading(broker, name: TopicPartition, **options: object) -> Iterator[Consume
     """Yield a consumer that has handed out TAKEN records, the last one without the loop."""
     with consumer_of(broker, name, **options) as consumer:
         assert [consumer.getone().offset for _ in range(2)] == [0, 1]
-        with mock.patch.object(consumer.asyncio_client, "getone_and_lend", None):
+        with mock.patch.object(consumer.asyncio_client, "lend", None):
             assert consumer.getone().offset == 2
         yield consumer
 
@@ -109,8 +115,9 @@ def test_pause_seek_and_unsubscribe_apply_to_the_next_record(shared_broker, name
 
 
 def test_an_error_of_a_deserializer_comes_at_its_record(shared_broker, name):
-    deserialize = pure(lambda value: 1 / (int(value) - 4))
-    with reading(shared_broker, name, value_deserializer=deserialize) as consumer:
+    with reading(
+        shared_broker, name, value_deserializer=lambda data: 1 / (int(data) - 4)
+    ) as consumer:
         assert consumer.position(name) == consumer.getone().offset == TAKEN
         for _ in range(2):
             with pytest.raises(KafkaError) as caught:
@@ -122,7 +129,7 @@ def test_an_error_of_a_deserializer_comes_at_its_record(shared_broker, name):
 
 
 def test_an_error_at_the_end_of_a_loan_does_not_wait_for_other_partitions(shared_broker):
-    options = {"group_id": None, "value_deserializer": pure(lambda data: 1 / (int(data) - TAKEN))}
+    options = {"group_id": None, "value_deserializer": lambda data: 1 / (int(data) - TAKEN)}
     name = fill(shared_broker, 2, 10**5)
     with reading(shared_broker, name, **options) as consumer, pytest.raises(KafkaError):
         consumer.getone()
@@ -132,25 +139,130 @@ def test_a_read_after_the_time_of_an_offer_lets_the_loop_run(shared_broker, name
     monkeypatch.setattr(lending, "OFFER_S", 0)
     with consumer_of(shared_broker, name, group_id=None) as consumer:
         wrapped = consumer.asyncio_client
-        with mock.patch.object(wrapped, "getone", wraps=wrapped.getone) as in_loop:
+        with mock.patch.object(wrapped, "lend", wraps=wrapped.lend) as in_loop:
             assert [consumer.getone().offset for _ in range(TAKEN)] == list(range(TAKEN))
         assert in_loop.call_count == TAKEN
 
 
 @pytest.mark.parametrize("field", ["key", "value"])
-def test_other_deserializers_run_only_when_their_record_is_read(shared_broker, field):
+def test_deserializers_run_in_the_caller_when_their_record_is_read(shared_broker, field):
     name, calls = TopicPartition(uuid.uuid4().hex, 0), []
     with Producer(**shared_broker.client_options) as producer:
         producer.send_many(name.topic, [b"value"] * COUNT, b"key")
     options = {f"{field}_deserializer": lambda _: calls.append(threading.current_thread().name)}
     with consumer_of(shared_broker, name, **options) as consumer:
         for record in itertools.islice(consumer, COUNT):
-            assert calls == ["minikafka.sync"] * (record.offset + 1)
+            assert calls == [threading.current_thread().name] * (record.offset + 1)
+
+
+def offsets_of(consumer: Consumer, read: str) -> list[int]:
+    if read == "getone":
+        return [consumer.getone().offset]
+    return [each.offset for each in itertools.chain(*consumer.getmany(30_000, 3).values())]
+
+
+@pytest.mark.parametrize("read", ["getone", "getmany"])
+@pytest.mark.parametrize("error", [KeyboardInterrupt, ValueError])
+@pytest.mark.parametrize("goes_on", [False, True])
+def test_a_deserializer_that_raises_skips_and_commits_no_record(
+    shared_broker, name, read, error, goes_on
+):
+    calls, offsets = [], []
+
+    def deserialize(data: bytes) -> int:
+        calls.append(int(data))
+        if calls.count(4) == 1 and calls[-1] == 4:
+            raise error
+        return int(data)
+
+    with consumer_of(shared_broker, name, value_deserializer=deserialize) as consumer:
+        reads = (offsets_of(consumer, read) for _ in range(COUNT))
+        with pytest.raises((KeyboardInterrupt, DeserializationError)) as caught:
+            offsets.extend(itertools.chain.from_iterable(reads))
+        handed_out = len(offsets)
+        assert consumer.position(name) == handed_out
+        if error is ValueError:
+            assert (handed_out, calls) == (4, [0, 1, 2, 3, 4])
+            assert caught.value.record[:3] == (*name, 4)
+            assert (caught.value.record.key, caught.value.record.value) == (None, b"4")
+        if goes_on:
+            if error is ValueError:
+                consumer.seek(name, 4)
+            while len(offsets) < COUNT:
+                offsets += offsets_of(consumer, read)
+            assert offsets == list(range(COUNT))
+    if not goes_on:
+        with consumer:
+            assert consumer.committed(name) == handed_out
+
+
+def test_a_record_is_deserialized_once_although_its_offer_is_withdrawn(shared_broker, name):
+    def deserialize(data: bytes) -> int:
+        calls.append(int(data))
+        consumer.commit()
+        assert consumer.committed(name) == int(data)
+        return int(data)
+
+    calls = []
+    with consumer_of(shared_broker, name, value_deserializer=deserialize) as consumer:
+        assert [consumer.getone().value for _ in range(5)] == calls == [0, 1, 2, 3, 4]
+
+
+def test_threads_deserialize_each_record_once_and_one_at_a_time(shared_broker, name):
+    busy, calls = threading.Lock(), []
+
+    def deserialize(data: bytes) -> int:
+        assert busy.acquire(blocking=False)
+        threading.Event().wait(0.0005)  # Lets the other threads run.
+        calls.append(int(data))
+        busy.release()
+        return int(data)
+
+    with (
+        consumer_of(shared_broker, name, value_deserializer=deserialize) as consumer,
+        ThreadPoolExecutor(4) as pool,
+    ):
+        values = pool.map(lambda _: consumer.getone().value, range(COUNT))
+        assert sorted(values) == calls == list(range(COUNT))
+
+
+def test_the_wait_for_the_deserializer_of_another_thread_has_a_limit(shared_broker, name):
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    def deserialize(data: bytes) -> bytes:
+        has_begun.set()
+        may_end.wait(DEADLINE_S)
+        return data
+
+    with (
+        consumer_of(shared_broker, name, value_deserializer=deserialize) as consumer,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        consumer._turn = Turn(10)
+        first = pool.submit(consumer.getone)
+        has_begun.wait(DEADLINE_S)
+        for read in ("getone", "getmany"):
+            with pytest.raises(KafkaTimeout, match="a deserializer in another thread"):
+                offsets_of(consumer, read)
+        may_end.set()
+        assert (first.result().offset, consumer.getone().offset) == (0, 1)
+
+
+def test_a_deserializer_cannot_read_from_its_consumer(shared_broker, name):
+    consumer = consumer_of(shared_broker, name, value_deserializer=lambda _: consumer.getone())
+    with consumer, pytest.raises(DeserializationError, match="must not read records"):
+        consumer.getone()
+
+
+def test_without_the_gil_the_loop_takes_each_record(shared_broker, name, monkeypatch):
+    monkeypatch.setattr("minikafka.client.blocking.consumer._HAS_GIL", False)
+    with consumer_of(shared_broker, name, value_deserializer=int) as consumer:
+        assert [each.value for each in itertools.islice(consumer, COUNT)] == list(range(COUNT))
 
 
 def test_a_record_after_an_interrupted_read_does_not_count_as_processed(shared_broker, name):
     with contextlib.suppress(ZeroDivisionError), reading(shared_broker, name) as consumer:
-        consumer.asyncio_client.put_back_many(consumer.getmany(0, 0))
+        consumer.asyncio_client.put_back(consumer.getmany(0, 0))
         consumer.getone()
         raise ZeroDivisionError
     with consumer:
@@ -191,7 +303,7 @@ def test_a_loan_leaves_out_aborted_records(shared_broker):
 
 def test_partitions_take_turns_although_loans_end_within_batches(shared_broker, monkeypatch):
     monkeypatch.setattr(lending, "monotonic_s", itertools.count().__next__)
-    monkeypatch.setattr(lending, "DECODE_S", 12)
+    monkeypatch.setattr(lending, "LOAN_RECORDS", 12)
     monkeypatch.setattr(fetcher, "TURN_MS", 0)
     with consumer_of(shared_broker, fill(shared_broker, 2, 130), group_id=None) as consumer:
         turns = itertools.groupby(consumer.getone().partition for _ in range(COUNT))

@@ -14,7 +14,7 @@ VALUES = Facts(
     reset_to=[None, EARLIEST, LATEST, AN_HOUR_AGO],
     committed=[None, OffsetAndMetadata(0), OffsetAndMetadata(1)],
     worker_start=[None, OffsetAndMetadata(2)],
-    seek_time=[None, EARLIEST, LATEST],
+    seek_time=[None, EARLIEST, LATEST, 3000],
     noted_end=[None, OffsetAndMetadata(0), EARLIEST],
     new_since=[None, EARLIEST, 2000],
     is_recreated=[False, True],
@@ -32,7 +32,7 @@ def expected(facts: Facts):
     if facts.is_added_without_group:
         start = EARLIEST
     end = facts.noted_end or facts.new_since or LATEST
-    start = {None: start, EARLIEST: EARLIEST, LATEST: end}[facts.seek_time]
+    start = {None: start, EARLIEST: EARLIEST, LATEST: end, 3000: 3000}[facts.seek_time]
     return facts.committed or facts.worker_start or start
 
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from minikafka.client.consume.deserializing import record_deserializer
 from minikafka.client.consume.subscription import (
     AbortedTransactions,
     PartitionState,
@@ -156,7 +157,8 @@ def decoder(
     """Return a partition that is decoding this batch."""
     state = PartitionState(TopicPartition("t", 3))
     state.set_position(position)
-    state.decoding = RecordDecoder(state, [(batch, read_header(batch))], None, value_deserializer)
+    deserialize = record_deserializer(None, value_deserializer)
+    state.decoding = RecordDecoder(state, [(batch, read_header(batch))], deserialize)
     return state
 
 
@@ -176,7 +178,7 @@ def test_a_batch_above_the_decompression_limit_is_too_large():
     batch = build_batch([Record(0, 0, None, bytes(2000))], CompressionType.zstd)
     state = PartitionState(TopicPartition("t", 3))
     state.set_position(0)
-    decoding = RecordDecoder(state, [(batch, read_header(batch))], None, None, 1000)
+    decoding = RecordDecoder(state, [(batch, read_header(batch))], None, 1000)
     with pytest.raises(KafkaError, match=r"limit of 1000 bytes.* max_decompressed") as caught:
         next(iter(decoding))
     assert caught.value.code is ErrorCode.MESSAGE_TOO_LARGE
@@ -429,6 +431,6 @@ def test_a_damaged_batch_in_a_turn_stops_only_after_the_records_before_it():
     damaged[-1] = 0x7E  # the length of a header's value
     state, taken = with_batches(batch_of(1, 10), damaged, batch_of(1, 12)), []
     with pytest.raises(KafkaError) as caught:
-        RecordDecoder(state, state.take_batches(3, 1000), None, None).take(taken, 3)
+        RecordDecoder(state, state.take_batches(3, 1000), None).take(taken, 3)
     assert ([each.offset for each in taken], state.position) == ([10], 11)
     assert caught.value.seek_to == (state.name, 12)

@@ -2,9 +2,11 @@
 
 import pytest
 
+from minikafka import ShareRecord
 from minikafka.client.share.takers import Takers
 from minikafka.protocol.api.share_acknowledge import ACCEPT, RELEASE
 
+REJECTED, PROCESSED = (ShareRecord.of(("t", 0, n, 0, 0, None, b"", (), 0), 1, b"") for n in (0, 1))
 OUTCOMES = {"running": False, "ended": True}
 
 
@@ -22,13 +24,13 @@ OUTCOMES = {"running": False, "ended": True}
 )
 def test_the_next_call_settles_the_records_that_nobody_processes(taker, its_loop, next_loop, kinds):
     takers = Takers(OUTCOMES.get)
-    takers.take(taker, ["record"], its_loop)
+    takers.take(taker, [REJECTED], its_loop)
     assert [kind for _, kind in takers.finish("caller", next_loop)] == kinds
     assert list(takers.finish("caller", next_loop)) == []
 
 
 def test_a_commit_in_a_loop_accepts_what_the_program_has_not_acknowledged():
     takers = Takers(OUTCOMES.get)
-    takers.take("caller", ["rejected", "processed"], "loop")
-    takers.discard("rejected")
-    assert list(takers.commit("caller")) == [("processed", ACCEPT)]
+    takers.take("caller", [REJECTED, PROCESSED], "loop")
+    takers.discard(REJECTED)
+    assert list(takers.commit("caller")) == [(PROCESSED, ACCEPT)]

@@ -1,0 +1,52 @@
+"""Lets the deserializers of a blocking client run in its callers' threads, one at a time."""
+
+import threading
+from collections.abc import Callable
+from typing import Final, TypeVar
+
+from ..errors import KafkaTimeout
+from ..work.real_time import block_for, monotonic_s
+
+RETRY_S: Final = 0.001
+
+Argument = TypeVar("Argument")
+Result = TypeVar("Result")
+
+
+class Turn:
+    """A lock with a time limit that Ctrl-C cannot leave held, also with gevent.
+
+    `with lock` has no time limit. After `acquire(timeout=...)`, Ctrl-C can come before the caller
+    knows that it has the lock. So a caller instead leaves a mark, which it can recognize later.
+    """
+
+    def __init__(self, timeout_ms: int) -> None:
+        """Wait for at most `timeout_ms` for any one other caller."""
+        self._timeout_ms = timeout_ms
+        self._slot: dict[None, list[int]] = {}
+
+    def run(self, function: Callable[[Argument], Result], argument: Argument) -> Result:
+        """Call a function while no other thread does; raises KafkaTimeout."""
+        slot, mark = self._slot, [threading.get_ident()]
+        try:
+            if slot.setdefault(None, mark) is not mark:
+                self._wait(mark)
+            return function(argument)
+        finally:
+            # No call here: Python raises KeyboardInterrupt and switches threads after calls.
+            if None in slot and slot[None] is mark:
+                del slot[None]
+
+    def _wait(self, mark: list[int]) -> None:
+        last, until_s = None, 0.0
+        while (holder := self._slot.setdefault(None, mark)) is not mark:
+            if holder == mark:
+                raise RuntimeError("a deserializer must not read records from its own consumer")
+            if holder is not last:
+                last, until_s = holder, monotonic_s() + self._timeout_ms / 1000
+            if monotonic_s() > until_s:
+                raise KafkaTimeout(
+                    f"a deserializer in another thread has not returned within "
+                    f"{self._timeout_ms} ms (default_api_timeout_ms)"
+                )
+            block_for(RETRY_S)
