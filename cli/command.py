@@ -34,12 +34,12 @@ from ..client.errors import (
     KafkaTimeout,
     WrongSecurityProtocol,
 )
+from ..client.lifecycle.threads import new_main_loop
 from ..client.network.reaching import reach_cluster
 from ..client.options.config import parse_servers
 from ..client.options.config_file import BOOTSTRAP_VARIABLE, DEFAULT_SERVERS, group_protocol_in
 from ..client.producer import Acks
 from ..hosting.system.signals import END_SIGNALS, on_signal, wake_for_signals
-from ..hosting.system.sockets import new_loop
 from ..protocol.errors import ErrorCode
 from ..testing.forked_process import BrokerFailed
 from ..transport.connector import PLAINTEXT, Connector
@@ -119,7 +119,7 @@ def run(work: Coroutine[Any, Any, T]) -> T:
     """
     majority = MajorityWatch()
     try:
-        with asyncio.Runner(loop_factory=new_loop) as runner:
+        with asyncio.Runner(loop_factory=new_main_loop) as runner:
             wake_for_signals(runner.get_loop())
             if (bootstrap := _current_bootstrap()) is not None:  # The runner cancels this task.
                 runner.get_loop().create_task(majority.run(bootstrap.servers, bootstrap.connector))

@@ -28,6 +28,7 @@ from types import TracebackType
 from typing import Final, get_args
 
 from ..hosting.system.signals import STOP_SIGNALS, wake_for_signals
+from ..hosting.system.threads import has_gevent_threads
 from ..protocol.acl_command import grant
 from ..protocol.topic_partition import TopicPartition as TopicPartition
 from .administration.remedy import Remedy, add_remedy, naming
@@ -39,6 +40,7 @@ from .lifecycle.exit_limit import limit_exit
 from .lifecycle.process_end import sigterm
 from .lifecycle.shared_start import SharedStart
 from .lifecycle.signals import ending_action, handling_stop_signals
+from .lifecycle.threads import GreenLoop
 from .network.retry_log import is_cluster_lost
 from .options.config import suggest_keywords
 from .producer import Producer
@@ -210,7 +212,7 @@ class Worker:
         """Start the consumer, and the tasks, threads or processes."""
         if self._closing is not None and not self._closing.done():
             await asyncio.wait([self._closing])
-        require_runnable(self._work_settings.concurrency)  # A lifespan may need a thread too.
+        require_runnable()
         with naming(self._remedy()):
             await self._starting()
         return self
@@ -349,7 +351,8 @@ class Worker:
         Stopping has time limits, which further signals shorten; they also cover the exit of the
         program. See docs/worker-reference.md#stopping.
         """
-        asyncio.run(self.run_until_signal())
+        with asyncio.Runner(loop_factory=GreenLoop if has_gevent_threads() else None) as runner:
+            runner.run(self.run_until_signal())
 
     async def run_until_signal(self, *others: "Worker") -> None:
         """Do the same as `run_forever`, in the running event loop of the main thread.

@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable, Coroutine, Generator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import Context, copy_context
-from queue import Empty, SimpleQueue
+from queue import Empty
 from typing import Any, Final, NamedTuple, TypeVar
 
 from ..client.blocking.background_loop import background_loop
@@ -20,6 +20,7 @@ from ..client.work.forwarder import Forwarders
 from ..client.work.handler import Pause, Postpone, decision_of
 from ..client.work.real_time import monotonic_s
 from ..client.work.runners import Threads
+from ..hosting.system.threads import ThreadQueue
 from ..tasks.job_record import job_in
 from ..tasks.queue import Queue
 from ..tasks.worker.queue_worker import QueueWorker
@@ -97,7 +98,7 @@ class Run:
         self._background = background_loop()
         self._has_more = has_more
         self._deadline_s = monotonic_s() + timeout_s
-        self._calls = SimpleQueue[Call]()
+        self._calls = ThreadQueue[Call]()
         self._workers = [_KitWorker(each, clock, self._calls) for each in queues]
         self._running: list[asyncio.Task[None]] = []
 
@@ -156,7 +157,7 @@ class Run:
 class _KitWorker(QueueWorker):
     """Leaves the calls, the lifespan, the outbox and the ticks to the test."""
 
-    def __init__(self, queue: Queue, clock: Clock, calls: SimpleQueue[Call]) -> None:
+    def __init__(self, queue: Queue, clock: Clock, calls: ThreadQueue[Call]) -> None:
         self._delay_clock = clock
         super().__init__(
             queue,
@@ -174,7 +175,7 @@ class _KitWorker(QueueWorker):
         return None
 
 
-def _hand_over(queue: Queue, calls: SimpleQueue[Call], record: ConsumerRecord) -> None:
+def _hand_over(queue: Queue, calls: ThreadQueue[Call], record: ConsumerRecord) -> None:
     """Let the test call a task. A pause that lasts would block the run, so it postpones the job."""
     after_s = None
     for _ in range(1 + MAX_PROBES):

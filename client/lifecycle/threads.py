@@ -19,8 +19,8 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Any, TypeVar
 
-from ...hosting.system.sockets import SelectorLoop
-from ...hosting.system.threads import are_threads_green
+from ...hosting.system.sockets import SelectorLoop, new_loop
+from ...hosting.system.threads import are_threads_green, has_gevent_threads
 
 Result = TypeVar("Result")
 
@@ -76,6 +76,8 @@ class GreenLoop(PlainLoop):
         try:
             super().run_forever()
         except (KeyboardInterrupt, SystemExit) as error:
+            if threading.current_thread() is threading.main_thread():
+                raise
             start_thread(partial(_raise, error), "minikafka signal")
         finally:
             _set_running_loop(self._other_loop)
@@ -91,6 +93,11 @@ class GreenLoop(PlainLoop):
         finally:
             self._other_loop = _get_running_loop()
             _set_running_loop(self)
+
+
+def new_main_loop() -> asyncio.AbstractEventLoop:
+    """Create the event loop of a command, after it has imported the application."""
+    return GreenLoop() if has_gevent_threads() else new_loop()
 
 
 def _raise(error: BaseException) -> None:

@@ -21,7 +21,6 @@ moves             keeps a moved job from starting before the forwarder has commi
 service           the defaults of a worker that runs as a service
 deleting          deletes finished records, and no others at the same offsets
 runners           run it in the event loop, in threads or in processes
-green_threads     refuses threads that gevent would never run
 handler_process   one such process
 child_monitor     what that process reports between calls, or while one hangs
 stacks            where a running handler is

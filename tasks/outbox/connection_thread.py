@@ -14,10 +14,10 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future, wait
 from contextvars import copy_context
-from queue import SimpleQueue
 from typing import Any, Final, TypeVar
 
 from ...client.work.real_time import monotonic_s
+from ...hosting.system.threads import ThreadQueue
 
 RESPONSE_S: Final = 20.0
 """The limit for connecting and for each statement. A long transaction may take more in all."""
@@ -40,7 +40,7 @@ class ConnectionThread(threading.Thread):
         self.follows_timeout = follows_timeout
         self.is_abandoned = False
         self._close = close
-        self._calls = SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None]()
+        self._calls = ThreadQueue[tuple[Callable[[], Any], Future[Any]] | None]()
         self._caller_context = copy_context()
         self._deadline_s = 0.0
 

@@ -8,11 +8,12 @@ import contextlib
 import os
 import sys
 import threading
-from queue import Empty, SimpleQueue
+from queue import Empty
 from typing import Any, Final
 
 from ...client.blocking.background_loop import background_loop
 from ...client.lifecycle.process_end import at_end_of_child
+from ...hosting.system.threads import ThreadQueue
 from .relay import BATCH_ROWS, Relay
 from .store import Entry
 
@@ -31,14 +32,14 @@ class Courier:
     def __init__(self, relay: Relay) -> None:
         """Prepare to send newly committed outbox rows in a thread, which `start` starts."""
         self._relay = relay
-        self._inboxes: dict[int, SimpleQueue[Entry | None]] = {}
+        self._inboxes: dict[int, ThreadQueue[Entry | None]] = {}
         """The rows to send, by process id, since a fork copies no thread. None ends the thread."""
 
     def start(self) -> None:
         """Start this process's sending thread, unless it runs already or uWSGI could suspend it."""
         if _could_freeze():
             return
-        inbox, process_id = SimpleQueue[Entry | None](), os.getpid()
+        inbox, process_id = ThreadQueue[Entry | None](), os.getpid()
         if self._inboxes.setdefault(process_id, inbox) is not inbox:
             return
         thread = threading.Thread(
@@ -66,7 +67,7 @@ class Courier:
         if inbox is not None and inbox.qsize() < MAX_WAITING:
             inbox.put(entry)
 
-    def _deliver(self, inbox: SimpleQueue[Entry | None]) -> None:
+    def _deliver(self, inbox: ThreadQueue[Entry | None]) -> None:
         taken: list[Entry | None] = []
         with self._relay.database.with_time_limit():
             while None not in taken:

@@ -40,6 +40,9 @@ async def work(name):
     print(name, "begins attempt", current_attempt(), flush=True)
     if name == "crash" and current_attempt() == 1:
         os._exit(1)
+    if name == "enqueue":
+        await asyncio.to_thread(lambda: print("in a thread", flush=True))
+        await work.aenqueue("second")
     while name == "long" and not Path(os.environ["SIGNAL"]).exists():
         await asyncio.sleep(0.02)
     print(name, "ends", flush=True)
@@ -167,12 +170,11 @@ class TestReplacedDirectory:
 @pytest.mark.parametrize(
     ("program", "options", "patch"),
     [
-        ("command", "--threads 1", PATCH),
-        ("command", "--processes 1", PATCH),
+        ("command", "--tasks 1", PATCH.replace("()", "(select=False)")),
+        ("command", "--threads 1", PATCH.replace("()", "(queue=False)")),
         ("django", "--threads 1", PATCH),
         long("django", "--processes 1", PATCH),
         long("script", "Threads", PATCH.replace("()", "(select=False)")),
-        long("script", "Threads", PATCH.replace("()", "(thread=False)")),
     ],
     ids=lambda value: value.rpartition(".")[2],
 )
@@ -187,7 +189,10 @@ def test_a_worker_refuses_threads_that_gevent_would_never_run(deployment, progra
     ("program", "options", "patch"),
     [
         ("command", "--tasks 1", PATCH),
+        ("command", "--threads 1", PATCH),
         ("script", "Processes", PATCH),
+        long("command", "--processes 1", PATCH),
+        long("script", "Threads", PATCH.replace("()", "(thread=False)")),
         long("script", "Threads", PATCH),
         long("command", "--threads 1", PATCH.replace("()", "(thread=False)")),
         long("command", "--processes 1", PATCH.replace("()", "(thread=False)")),
@@ -199,7 +204,7 @@ def test_other_workers_run_their_jobs_with_gevent(deployment, program, options, 
     deployment.release(patch)
     worker = deployment.start(program, options)
     deployment.run("first", until="first ends")
-    deployment.run("second", until="second ends")
+    deployment.run("enqueue", until="second ends")
     worker.terminate()
     assert worker.wait(DEADLINE_S) == 0
     assert "HandlerDied" not in deployment.log

@@ -16,6 +16,7 @@ from ....client.work.service import HANDLERS, STOP_TIMEOUT_S
 from ....hosting.printable import printable
 from ....hosting.system.first_process import leave_first_process
 from ....hosting.system.sockets import new_loop
+from ....hosting.system.threads import ThreadsCannotRun, require_real_threads
 from ....tasks.service.logs import FORMATS, LEVELS
 from ....tasks.service.options import (
     MAX_TIMEOUT_S,
@@ -38,6 +39,7 @@ STATUSES: Final[dict[type[Exception], int]] = {
     CannotConnect: 3,
     KafkaError: 1,
     ServiceFailed: 1,
+    ThreadsCannotRun: 1,
 }
 """The exit status is that of the first class that fits."""
 INTERRUPTED: Final = 130
@@ -94,6 +96,7 @@ class Command(BaseCommand):
             with importing(options):
                 for queue in queues.values():
                     import_tasks(queue.imports)
+            require_real_threads()
             with asyncio.Runner(loop_factory=new_loop) as runner:
                 runner.run(serve_queues(queues, partial(workers.load_queue, alias), options))
 
