@@ -29,7 +29,7 @@ import sys
 import time
 from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from functools import partial
 from random import Random
 from types import TracebackType
@@ -424,7 +424,7 @@ class Producer(Client["_Running"]):
         headers: Headers | None = None,
         partition: int | None = None,
         *,
-        delay_s: float | None = None,
+        delay_s: float | timedelta | None = None,
         at: datetime | None = None,
     ) -> Delivery:
         """Send a record that reaches its topic after `delay_s` seconds, or at the time `at`.

@@ -21,6 +21,7 @@ import logging
 import os
 import signal
 from collections.abc import Iterator, Sequence
+from datetime import timedelta
 from functools import partial
 from itertools import count
 from random import Random
@@ -43,6 +44,7 @@ from .lifecycle.signals import ending_action, handling_stop_signals
 from .lifecycle.threads import GreenLoop
 from .network.retry_log import is_cluster_lost
 from .options.config import suggest_keywords
+from .options.durations import in_ms, in_seconds
 from .producer import Producer
 from .share_consumer import ShareConsumer
 from .work.clock import REAL_CLOCK, Clock
@@ -84,20 +86,22 @@ class Worker:
         concurrency: Concurrency = INLINE,
         max_in_flight: int = 1000,
         max_attempts: int = 3,
-        retry_backoff_ms: int = 100,
-        retry_backoff_max_ms: int = 10_000,
+        retry_backoff_ms: int | timedelta = 100,
+        retry_backoff_max_ms: int | timedelta = 10_000,
         dead_letter_topic: str | None = None,
         producer: Producer | None = None,
         exactly_once: bool = False,
-        handler_timeout_s: float | None = None,
-        stop_timeout_s: float = 10.0,
-        commit_interval_ms: int = 1000,
+        handler_timeout_s: float | timedelta | None = None,
+        stop_timeout_s: float | timedelta = 10.0,
+        commit_interval_ms: int | timedelta = 1000,
         random: Random | None = None,
         clock: Clock = REAL_CLOCK,
         order_by_key: bool | None = None,
         isolation_level: IsolationLevel | None = None,
     ) -> None:
         """Check the options; raises ValueError or TypeError. `start` opens the connections.
+
+        Each duration may also be a timedelta.
 
         Args:
             concurrency: Where handlers run, and how many at once.
@@ -143,7 +147,10 @@ class Worker:
             raise ValueError("max_attempts must be 1 or more: it includes the first attempt")
         require_fitting(concurrency, handler)
         random = random or Random()
-        backoff = Backoff(retry_backoff_ms / 1000, retry_backoff_max_ms / 1000, random.random)
+        stop_timeout_s = in_seconds(stop_timeout_s)
+        backoff = Backoff(
+            in_ms(retry_backoff_ms) / 1000, in_ms(retry_backoff_max_ms) / 1000, random.random
+        )
         self.statistics = WorkStatistics()
         settings = WorkSettings(
             handler=handler,
@@ -154,9 +161,9 @@ class Worker:
             dead_letter_topic=dead_letter_topic,
             producer=producer,
             exactly_once=exactly_once,
-            handler_timeout_s=handler_timeout_s,
+            handler_timeout_s=in_seconds(handler_timeout_s),
             stop_timeout_s=stop_timeout_s,
-            commit_interval_s=commit_interval_ms / 1000,
+            commit_interval_s=in_ms(commit_interval_ms) / 1000,
             random=random,
             clock=clock,
             order_by_key=order_by_key,

@@ -5,7 +5,7 @@ import functools
 import sys
 from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping
 from concurrent.futures import Future
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Concatenate, Self
 
 from .. import producer
@@ -130,7 +130,7 @@ class Producer:
         headers: producer.Headers | None = None,
         partition: int | None = None,
         *,
-        delay_s: float | None = None,
+        delay_s: float | timedelta | None = None,
         at: datetime | None = None,
     ) -> Future[RecordMetadata]:
         """Send a record that reaches its topic after `delay_s` seconds, or at the time `at`.

@@ -29,6 +29,7 @@ from datetime import datetime
 from typing import Final, NamedTuple
 
 from ...protocol.records import RecordHeader
+from ..options.durations import in_seconds
 from ..record import ConsumerRecord, ProducerRecord
 
 PREFIX: Final = "minikafka-delay."
@@ -79,8 +80,8 @@ def due_time_ms(delay_s: object, at: object, now_s: float) -> int:
         if at.utcoffset() is None:
             raise ValueError(f"at={at} has no time zone: add one, as in datetime.now(UTC)")
         delay_s = at.timestamp() - now_s
-    if not isinstance(delay_s, int | float):
-        raise TypeError(f"delay_s must be a number of seconds, not {delay_s!r}")
+    if not isinstance(delay_s := in_seconds(delay_s), int | float):
+        raise TypeError(f"delay_s must be seconds or a timedelta, not {delay_s!r}")
     if not delay_s <= MAX_DELAY_DAYS * 24 * 3600:  # also NaN
         given = f"delay_s={delay_s}" if at is None else f"at={at}"
         raise ValueError(f"a job must be due within {MAX_DELAY_DAYS} days, but this has {given}")

@@ -3,6 +3,7 @@
 config            their names, defaults and checks
 default           tells a default from the same value as an argument
 address           finds the cluster, in the arguments or the environment
+durations         timedeltas in place of seconds and milliseconds
 config_file       reads them from a properties file
 security_options  the options for TLS and SASL
 security          their connector

@@ -18,10 +18,12 @@ import functools
 import inspect
 import re
 from collections.abc import Callable, Mapping
+from datetime import timedelta
 from difflib import get_close_matches
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, Final, ParamSpec, TypeVar, get_args
 
 from ..serializers import utf8_deserializer, utf8_serializer
+from .durations import in_ms
 from .security_options import (
     SECURITY_KEYWORDS,
     SECURITY_NAMES,
@@ -54,6 +56,7 @@ def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:
     if any(each.name == "security" for each in parameters):
         defaults |= dict.fromkeys(SECURITY_KEYWORDS)
     known = list(defaults)
+    durations = {each.name for each in parameters if timedelta in get_args(each.annotation)}
     class_name = function.__qualname__.partition(".")[0]
 
     @functools.wraps(function)
@@ -66,7 +69,9 @@ def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:
                     or _keyword_hint(name, known)
                 )
                 raise TypeError(f"{class_name} has no option {name!r}: {hint}")
-            _check_number(class_name, name, value, defaults[name])
+            _check_number(
+                class_name, name, in_ms(value) if name in durations else value, defaults[name]
+            )
         return function(*args, **kwargs)
 
     return checked
