@@ -2,6 +2,7 @@
 
 from collections import ChainMap
 from dataclasses import dataclass
+from datetime import timedelta
 from functools import cache
 from typing import Any, Final
 
@@ -45,9 +46,9 @@ class KafkaTask(base.Task):  # pyright: ignore[reportMissingTypeArgument]
     """A task that accepts the options of `minikafka.tasks.Queue.task` in its decorator."""
 
     max_attempts: int | None = None
-    retry_backoff_s: float | None = None
-    retry_backoff_max_s: float | None = None
-    timeout_s: float | None = None
+    retry_backoff_s: float | timedelta | None = None
+    retry_backoff_max_s: float | timedelta | None = None
+    timeout_s: float | timedelta | None = None
 
 
 class KafkaBackend(BaseTaskBackend):

@@ -16,6 +16,7 @@ from django.utils import timezone
 from django.utils.module_loading import import_string
 
 from ..client.options.config import parse_servers
+from ..client.options.durations import in_seconds
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
 from ..client.work.delayed_retries import Limits
@@ -63,6 +64,8 @@ _WAS_POSTPONED: Final = ContextVar("was_postponed", default=False)
 
 class DjangoQueue(Queue):
     """A queue whose tasks are declared with Django's `@task`, and named by their paths."""
+
+    converts_arguments = False
 
     def __init__(
         self,
@@ -223,7 +226,7 @@ class DjangoQueue(Queue):
 def own_limits(task: object) -> dict[str, Any]:
     """Return the limits that a task's decorator has set."""
     values = {name: getattr(task, name, None) for name in Limits._fields}
-    return {name: value for name, value in values.items() if value is not None}
+    return {name: in_seconds(value) for name, value in values.items() if value is not None}
 
 
 def _finish_async(result: object, timeout_s: float | None) -> object:

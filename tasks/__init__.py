@@ -18,6 +18,8 @@ definitions refuses a second function for a name
 calling     calls that function, and recognizes a job for another version of it
 job         one call of a task, and its envelope
 arguments   what JSON can carry
+annotations which annotations have only JSON's own types
+argument_types converts the arguments of the others
 hooks       what is called for a dead letter
 job_record  a record with its parsed job
 cluster     where a queue finds its brokers
@@ -29,6 +31,7 @@ lifespan    opens and closes what tasks need
 blocked_loop warns of an async task that blocks
 known_queues lists the queues of this process, for the test kit
 kit_brokers tells the brokers of the test kit from real ones
+length      counts the jobs of a queue
 channel     reads and writes the instructions of operators
 progress    which jobs are finished, in a group of either kind
 formats/    the names of a queue's topics, and the formats of their records
@@ -49,6 +52,7 @@ if TYPE_CHECKING:
     from ..client.work.handler import Pause, Postpone, Reject, Retry, current_attempt
     from .calling import UnknownTask
     from .job import InvalidJob, Job
+    from .length import QueueLength
     from .queue import Queue, current_job
     from .task import Task
     from .worker.queue_worker import QueueWorker
@@ -60,6 +64,7 @@ __all__ = [
     "Pause",
     "Postpone",
     "Queue",
+    "QueueLength",
     "QueueWorker",
     "Reject",
     "Retry",
@@ -76,6 +81,7 @@ _MODULES = {
     "Pause": "..client.work.handler",
     "Postpone": "..client.work.handler",
     "Queue": ".queue",
+    "QueueLength": ".length",
     "QueueWorker": ".worker.queue_worker",
     "Reject": "..client.work.handler",
     "Retry": "..client.work.handler",

@@ -20,6 +20,22 @@ def check_argument(task: str, name: str, value: object) -> None:
         raise TypeError(f"{task}(): argument {name}{problem}")
 
 
+def is_plain_json(value: object, depth: int = MAX_DEPTH) -> bool:
+    """Return whether a value has only JSON's own types and tuples, and no subclass of them."""
+    if (kind := type(value)) not in _PLAIN:
+        return False
+    if kind is dict:
+        items = cast("dict[object, object]", value)
+        if not all(type(key) is str for key in items):
+            return False
+        parts = items.values()
+    elif kind is list or kind is tuple:
+        parts = cast("Sequence[object]", value)
+    else:
+        return True
+    return depth > 0 and all(is_plain_json(each, depth - 1) for each in parts)
+
+
 def _why_not_json(value: object, depth: int) -> str | None:
     """Return where and why JSON cannot carry `value`, as the end of a message; None if it can."""
     if type(value) not in _PLAIN and (plain := _plain(value)) is not None and not eq(value, plain):

@@ -60,7 +60,12 @@ async def _awaited(name: str, function: object, result: Coroutine[Any, Any, obje
         raise
 
 
+def unfitting_arguments(name: str, error: Exception) -> UnknownTask:
+    """Return the error for a job whose arguments do not fit the task of this worker."""
+    text = f"the task {name!r} of this worker does not take the job's arguments: {error}"
+    return _UnknownTaskArguments(text)
+
+
 def _raise_if_refused(name: str, function: object, error: TypeError) -> None:
     if has_refused_arguments(function, error):
-        text = f"the task {name!r} of this worker does not take the job's arguments: {error}"
-        raise _UnknownTaskArguments(text) from None
+        raise unfitting_arguments(name, error) from None

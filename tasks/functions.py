@@ -3,7 +3,7 @@
 import inspect
 import logging
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from traceback import walk_tb
 from types import CodeType
@@ -23,6 +23,9 @@ A function with `**kwargs` has any number of them.
 _POSITIONAL: Final = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
 _VARIADIC: Final = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
 
+Places = list[tuple[int | str, inspect.Parameter]]
+"""The position or keyword of each argument, with its parameter."""
+
 
 class Parameters:
     """Checks that the arguments of a job fit the signature of a function, and caches the result."""
@@ -36,9 +39,10 @@ class Parameters:
         )
         is_hidden = outer is None or self._accepts_any
         self._signature = _signature_or_none(function, follow_wrapped=True) if is_hidden else outer
-        parameters = self._signature.parameters.values() if self._signature else ()
-        self.positional = [each.name for each in parameters if each.kind in _POSITIONAL]
+        self.all = list(self._signature.parameters.values()) if self._signature else []
+        self.positional = [each.name for each in self.all if each.kind in _POSITIONAL]
         self._checked: set[tuple[object, ...]] = set()
+        self._places: dict[tuple[object, ...], Places] = {}
 
     def check(self, task: str, args: Sequence[object], kwargs: Mapping[str, object]) -> None:
         """Raise TypeError if the arguments do not fit the function.
@@ -61,6 +65,29 @@ class Parameters:
             )
         if len(self._checked) < MAX_SHAPES:
             self._checked.add(shape)
+
+    def places(self, count: int, keywords: Collection[str]) -> Places:
+        """Return the parameters that get `count` positional arguments, and these keywords."""
+        shape = (count, *keywords)
+        if (found := self._places.get(shape)) is None:
+            found = self._find_places(count, keywords)
+            if len(self._places) < MAX_SHAPES:
+                self._places[shape] = found
+        return found
+
+    def _find_places(self, count: int, keywords: Collection[str]) -> Places:
+        if (signature := self._signature) is None:
+            return []
+        try:
+            bound = signature.bind(*range(count), **{each: each for each in keywords})
+        except TypeError:  # A decorator may add arguments at any position.
+            return [(each.name, each) for each in self.all if each.name in keywords]
+        return [
+            (key, parameter)
+            for parameter in self.all
+            if (keys := bound.arguments.get(parameter.name)) is not None
+            for key in (keys if parameter.kind in _VARIADIC else [keys])
+        ]
 
 
 def has_refused_arguments(function: Any, error: TypeError) -> bool:
@@ -105,6 +132,14 @@ def module_of(function: object) -> str:
     if (spec := getattr(module, "__spec__", None)) is not None:
         return spec.name
     return inspect.getmodulename(getattr(module, "__file__", "")) or name
+
+
+def namespaces_of(function: object) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return the global names and the type parameters that a function's annotations can use."""
+    inner = _innermost(function)
+    module = sys.modules.get(getattr(inner, "__module__", None) or "")
+    names = getattr(inner, "__globals__", None) or getattr(module, "__dict__", {})
+    return names, {each.__name__: each for each in getattr(inner, "__type_params__", ())}
 
 
 def code_of(function: object) -> CodeType | None:

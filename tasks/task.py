@@ -22,6 +22,7 @@ from typing import (
 from zoneinfo import ZoneInfo
 
 from ..client.work.delayed_retries import Limits
+from .argument_types import ArgumentTypes
 from .definitions import Definitions
 from .functions import Parameters, module_of, name_of, require_runnable
 from .hooks import H, add_hook
@@ -47,6 +48,7 @@ class _Owner(Protocol):
 
     name: str
     schedules: dict[str, Schedule]
+    converts_arguments: bool
     definitions: Definitions
     started_workers: int
     on_dead_hooks: Any  # A protocol cannot describe a cached property.
@@ -73,6 +75,8 @@ class Task(Generic[P, R]):
         self.origin = f"{queue.name}:{module_of(function)}"
         self._owner = queue
         self._parameters = Parameters(function)
+        types = ArgumentTypes(self._name, function, self._parameters)
+        self._types = types if queue.converts_arguments else None
         self._run_after: datetime | timedelta | None = None
         self._metadata: Mapping[str, object] = {}
         self._transaction: tuple[SessionOutbox, object] | None = None
@@ -182,17 +186,33 @@ class Task(Generic[P, R]):
             await outbox.aadd(session, [job])
         return job
 
+    def arguments_of(self, job: Job) -> tuple[Sequence[Any], Mapping[str, Any]]:
+        """Return the `args` and `kwargs` of a job, converted to the annotated types.
+
+        Use this in a hook or a test, where a `Job` has only JSON. Raises UnknownTask if the JSON
+        does not fit the types.
+        """
+        return (job.args, job.kwargs) if self._types is None else self._types.from_json(job)
+
     def _job(self, args: Sequence[object], kwargs: Mapping[str, object]) -> Job:
         self._parameters.check(self.name, args, kwargs)
-        job = Job.create(
-            self.name,
-            args,
-            kwargs,
-            run_after=self._run_after,
-            metadata=self._metadata,
-            names=self._parameters.positional,
-            origin=self.origin,
-        )
+        metadata, types = self._metadata, self._types
+        if types is not None:
+            args, kwargs, metadata = types.to_json(args, kwargs, metadata)
+        try:
+            job = Job.create(
+                self._name,
+                args,
+                kwargs,
+                run_after=self._run_after,
+                metadata=metadata,
+                names=self._parameters.positional,
+                origin=self.origin,
+            )
+        except TypeError:
+            if types is not None:
+                types.explain_refusal(args, kwargs)
+            raise
         job.queue = self._owner.name
         return job
 

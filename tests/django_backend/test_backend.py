@@ -622,3 +622,14 @@ def test_a_schedule_outlasts_a_change_of_the_settings(migrated, shared_broker):
             assert (queues.run(queue).done, calls[-1]) == (1, "tick")
         finally:
             queue.schedules.clear()
+
+
+def test_a_task_of_django_ignores_its_annotations(queues, queue, here):
+    with mock.patch.dict(
+        note.func.__annotations__, dict.fromkeys(note.func.__code__.co_varnames, uuid.UUID)
+    ):
+        with pytest.raises(TypeError):
+            here(note).enqueue(uuid.uuid4())
+        here(note).enqueue(text := str(uuid.uuid4()))
+        queues.run(queue)
+    assert calls == [text]

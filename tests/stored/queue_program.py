@@ -13,21 +13,24 @@ import threading
 import time
 from datetime import timedelta
 from pathlib import Path
+from uuid import UUID
 
-from minikafka.tasks import Queue, QueueWorker, Reject, current_attempt
+from minikafka.tasks import Queue, QueueWorker, Reject, Task, current_attempt
 
 VERSION = os.environ["VERSION"]
+KEY = UUID(int=7) if hasattr(Task, "arguments_of") else str(UUID(int=7))
+"""A typed argument, in the form in which this version sends and gets it."""
 
 queue = Queue("mixed", share=os.environ["SHARE"] == "True", enqueue_timeout_s=60)
 
 
 @queue.task(max_attempts=10_000, retry_backoff_s=1, retry_backoff_max_s=1)
-def work(name: str) -> None:
+def work(name: str, key: UUID = KEY) -> None:
     kind = name.partition("-")[0]
     fails = kind in {"old", "new"} - {VERSION}  # Only the other version can finish it.
     if kind == "slow":
         time.sleep(0.5)
-    if kind == "rejected":
+    if kind == "rejected" or key != KEY:
         raise Reject(name)
     with Path(VERSION).open("a") as file:
         file.write(f"{name} {'failed' if fails else 'done'} {current_attempt()}\n")
@@ -56,4 +59,4 @@ if __name__ == "__main__":
         worker.run_forever()
     later = work.using(run_after=timedelta(seconds=2))
     for each in sys.argv[2:]:
-        {"delayed": later, "removed": removed}.get(each.partition("-")[0], work).enqueue(each)
+        {"delayed": later, "removed": removed}.get(each.partition("-")[0], work).enqueue(each, KEY)

@@ -4,8 +4,10 @@ import asyncio
 import re
 import threading
 from datetime import UTC, datetime, timedelta
+from decimal import Decimal
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock, patch
+from uuid import UUID
 
 import httpx
 import pytest
@@ -14,7 +16,6 @@ from opentelemetry.trace import get_current_span
 from sqlalchemy import create_engine
 
 from minikafka import KafkaTimeout
-from minikafka.sync import AdminClient
 from minikafka.tasks import Job, QueueWorker, Reject
 
 from ..support.postgres import running_postgres
@@ -42,13 +43,10 @@ def test_another_language_enqueues(app, kafka_queues, kafka_broker):
     assert kafka_queues.run(app["mail"]) == (1, 0, 0)
 
 
-def test_the_length_of_a_queue_is_known_once_a_worker_has_run(app, kafka_queues, kafka_broker):
-    with AdminClient(**kafka_broker.client_options) as admin:
-        app["welcome"].enqueue(1)
-        assert app["length"](admin, "mail") is None
-        kafka_queues.run(app["mail"])
-        app["mail"].enqueue_many(map(app["welcome"].job, range(3)))
-        block_until(lambda: app["length"](admin, "mail") == 3)
+def test_a_task_gets_its_order(app, kafka_queues, capsys):
+    app["confirm"].enqueue(app["Order"](UUID(int=255), Decimal("12.5")))
+    assert kafka_queues.run(app["mail"]).done == 1
+    assert capsys.readouterr().out.endswith("00ff costs 12.50\n")
 
 
 def test_only_a_wanted_reminder_is_sent(app, kafka_queues, kafka_broker):

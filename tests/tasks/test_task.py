@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 
 from minikafka.client.work.runners import Processes
-from minikafka.tasks import Job, Queue, current_job, functions
+from minikafka.tasks import Job, Queue, QueueWorker, current_job, functions
 
 reports = Queue("reports")
 
@@ -239,3 +239,19 @@ def test_a_name_is_no_function_and_only_a_worker_has_a_current_job():
         Queue("mail").task("welcome", name="welcome")
     with pytest.raises(LookupError):
         current_job()
+
+
+def test_each_duration_may_be_a_timedelta():
+    minute, names = timedelta(minutes=1), ("retry_backoff_s", "retry_backoff_max_s", "timeout_s")
+    queue = Queue("q", share=False, enqueue_timeout_s=minute, **dict.fromkeys(names, minute))
+    task = queue.task(**dict.fromkeys(names, 2 * minute))(double)
+    assert (queue.limits[1:], task.limits[1:], queue._enqueue_timeout_s) == (
+        (60,) * 3,
+        (120,) * 3,
+        60,
+    )
+    names = "stop_timeout_s", "session_timeout_s", "commit_interval_ms"
+    settings = QueueWorker(queue, **dict.fromkeys(names, minute))._work_settings
+    assert (settings.stop_timeout_s, settings.commit_interval_s) == (60, 60)
+    with pytest.raises(ValueError, match="timeout_s"):
+        Queue("q", timeout_s=-minute)

@@ -10,9 +10,10 @@ Set DATABASE_URL and PAYMENTS_URL, start a broker, and then run:
 """
 
 import asyncio
-import json
 import os
 from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from decimal import Decimal
 
 import httpx
 from fastapi import FastAPI, HTTPException
@@ -21,6 +22,7 @@ from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
+from minikafka.serializers import json_serializer_for
 from minikafka.tasks import Postpone, Queue, current_job
 from minikafka.tasks.sqlalchemy import Outbox
 
@@ -43,6 +45,22 @@ class Order(Base):
     state: Mapped[str] = mapped_column(String(20))
 
 
+@dataclass
+class OrderEvent:
+    number: int
+    cents: int
+    state: str
+
+
+@dataclass
+class Receipt:
+    number: int
+    total: Decimal
+
+
+serialize_event = json_serializer_for(OrderEvent)
+
+
 @asynccontextmanager
 async def lifespan():
     global payments
@@ -60,8 +78,8 @@ app = FastAPI(lifespan=lambda app: lifespan())
 async def set_state(session: AsyncSession, order: Order, state: str):
     """The events of one order have the same key, so they arrive in order."""
     order.state = state
-    event = json.dumps({"number": order.number, "cents": order.cents, "state": state})
-    await outbox.apublish(session, "orders", event.encode(), key=b"%d" % order.number)
+    event = serialize_event(OrderEvent(order.number, order.cents, state))
+    await outbox.apublish(session, "orders", event, key=b"%d" % order.number)
 
 
 @app.put("/orders/{number}", status_code=202)
@@ -98,15 +116,16 @@ async def charge(number: int):
             reply = await payments.put(f"/charges/{number}", json={"cents": order.cents})
             reply.raise_for_status()  # An exception causes a retry.
             await set_state(session, order, "charged")
-            await confirm.using(session=session).aenqueue(number)
+            receipt = Receipt(number, Decimal(order.cents) / 100)
+            await confirm.using(session=session).aenqueue(receipt)
 
 
 @mail.task
-async def confirm(number: int):
+async def confirm(receipt: Receipt):
     async with Session.begin() as session:
-        order = await session.get_one(Order, number, with_for_update=True)
+        order = await session.get_one(Order, receipt.number, with_for_update=True)
         if order.state == "charged":
-            print(f"Receipt for order {number}: {order.cents / 100:.2f} EUR")
+            print(f"Receipt for order {receipt.number}: {receipt.total:.2f} EUR")
             await set_state(session, order, "confirmed")
 
 
