@@ -7,7 +7,7 @@ import inspect
 import os
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from itertools import compress, islice
+from itertools import islice
 from typing import Any, Final, Self
 
 from ...protocol.topic_partition import TopicPartition
@@ -68,11 +68,10 @@ class Consumer:
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         self.asyncio_client = LendingConsumer(*args, **kwargs)
         self.background = background_loop()
-        self._deserialize: RecordDeserializer = self.asyncio_client.deserialize or (lambda raw: raw)
+        self._deserialize = self.asyncio_client.deserialize
         self._turn = Turn(self.asyncio_client.timeout_ms)
-        self._next: tuple[ConsumerRecord, ConsumerRecord, Offer, Iterable[ConsumerRecord]] | None
-        self._next = None
-        """The record that was last prepared: as bytes, deserialized, its offer and its ticket."""
+        self._untaken: tuple[ConsumerRecord, ConsumerRecord] | None = None
+        """A record whose offer ended while it was being deserialized, and the result of that."""
 
     @classmethod
     def from_config(cls, config: Mapping[str, object], *topics: str) -> Self:
@@ -103,18 +102,17 @@ class Consumer:
         offer = self.asyncio_client.offer
         try:
             if offer is None or monotonic_s() >= offer.until_s or os.getpid() != offer.process_id:
-                ticket = ()
+                record = None
+            elif self._deserialize is None:
+                record = self._take(offer)
             else:
-                ticket = self._ticket(offer)
+                record = self._turn.run(self._take, offer)
         except BaseException:
             # After Ctrl-C here, `close` has to commit, as it does after an interrupted wait.
             with contextlib.suppress(ClientNotRunning, RuntimeError):  # from `check_caller`
                 self.background.run(self.asyncio_client.note_interrupted_read())
             raise
-        # Not `next`: Python raises KeyboardInterrupt after a call, which would lose the record.
-        for record in ticket:
-            return record
-        return self._getone_of_new_offer(timeout_ms)
+        return self._getone_of_new_offer(timeout_ms) if record is None else record
 
     def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None
@@ -126,10 +124,11 @@ class Consumer:
         """
         wrapped = self.asyncio_client
         batches = self.background.run(wrapped.getmany(timeout_ms, max_records), wrapped.put_back)
-        if not batches or wrapped.deserialize is None:
+        if not batches or self._deserialize is None:
             return batches
         try:
-            return self._turn.run(self._deserialize_all, batches)
+            deserialize_all = functools.partial(self._deserialize_all, self._deserialize)
+            return self._turn.run(deserialize_all, batches)
         except DeserializationError:
             raise
         except BaseException:
@@ -179,45 +178,47 @@ class Consumer:
         timeout_ms = wrapped.timeout_ms if timeout_ms is None else timeout_ms
         while True:  # Another thread may take the records, or the loop may withdraw them.
             self.background.run(wrapped.lend(timeout_ms, int((monotonic_s() - began_s) * 1000)))
-            for record in self._ticket(wrapped.offer) if wrapped.offer else ():
+            record = wrapped.offer and self._turn.run(self._take, wrapped.offer)
+            if record is not None:
                 return record
 
-    def _ticket(self, offer: Offer) -> Iterable[ConsumerRecord]:
-        """Return an iterator whose first step takes a record, unless the offer has ended."""
-        if self.asyncio_client.deserialize is None:
-            ticket = offer.records
-        else:
-            ticket = self._turn.run(self._deserialize_next, offer)
-        # Without the GIL, only the loop can take a record in one atomic step.
-        return ticket if _HAS_GIL else self.background.run(_first_of(ticket), self._undo)
+    def _take(self, offer: Offer) -> ConsumerRecord | None:
+        """Deserialize the next record, and then take it; return None if the offer has ended.
 
-    def _undo(self, records: list[ConsumerRecord]) -> None:
-        self.asyncio_client.put_back({TopicPartition(*each[:2]): [each] for each in records})
-
-    def _deserialize_next(self, offer: Offer) -> Iterable[ConsumerRecord]:
-        """Return the ticket for the next record; all threads get the same one."""
-        raw, last = offer.loan.next_record, self._next
-        if raw is None or not offer.is_open:
-            return ()
-        if last is not None and last[0] is raw:
-            _, record, last_offer, ticket = last
-            if last_offer is offer:
-                return ticket
-        else:
+        The callers must return the record without another call, after which Ctrl-C could lose it.
+        """
+        raw = record = None
+        if self._deserialize is not None:
+            raw = offer.loan.next_record
+            if raw is None or not offer.is_open:
+                return None
             try:
-                record = self._deserialize(raw)
+                untaken = self._untaken
+                record = untaken[1] if untaken and untaken[0] is raw else self._deserialize(raw)
             except DeserializationError as error:
                 self.background.run(self.asyncio_client.stop_loan(offer.loan, error))
                 raise
-        ticket = compress((record,), offer.records)  # It runs no Python code, so it is atomic.
-        self._next = raw, record, offer, ticket
-        return ticket
+        # Not `next`, which is a call. Without the GIL, only the loop can take a record atomically.
+        for taken in offer.records if _HAS_GIL else self._take_in_loop(offer):
+            return record or taken
+        if raw is not None and record is not None:
+            self._untaken = raw, record
+        return None
 
-    def _deserialize_all(self, batches: _Batches) -> _Batches:
+    def _take_in_loop(self, offer: Offer) -> list[ConsumerRecord]:
+        async def take() -> list[ConsumerRecord]:
+            return list(islice(offer.records, 1))
+
+        def undo(records: list[ConsumerRecord]) -> None:
+            self.asyncio_client.put_back({TopicPartition(*each[:2]): [each] for each in records})
+
+        return self.background.run(take(), undo)
+
+    def _deserialize_all(self, deserialize: RecordDeserializer, batches: _Batches) -> _Batches:
         """Return the records up to the first error in each partition; without any, raise it."""
         done: _Batches = {}
         errors: list[DeserializationError] = []
-        known, deserialize = self._next, self._deserialize
+        known = self._untaken
         for name, raws in batches.items():
             records = [known[1]] if known is not None and known[0] is raws[0] else []
             try:
@@ -231,7 +232,3 @@ class Consumer:
         if not done:
             raise errors[0]
         return done
-
-
-async def _first_of(records: Iterable[ConsumerRecord]) -> list[ConsumerRecord]:
-    return list(islice(records, 1))

@@ -33,7 +33,7 @@ class Turn:
                 self._wait(mark)
             return function(argument)
         finally:
-            # No call here: Python raises KeyboardInterrupt and switches threads after calls.
+            # No call here: Ctrl-C comes after calls, and would lose the result or keep the turn.
             if None in slot and slot[None] is mark:
                 del slot[None]
 
