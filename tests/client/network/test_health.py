@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from minikafka.client.network.health import AVOID_MS, LateBrokers, Node, choose_node
+from minikafka.client.network.health import AVOID_MS, LateBrokers, Node, Rotation, choose_node
 
 NOW = 100_000
 
@@ -40,6 +40,12 @@ def test_an_old_failure_does_not_put_a_broker_behind_a_bootstrap_server():
 def test_the_controller_is_preferred_unless_it_is_late(late_at_ms, expected):
     nodes = [Node(1, waiting_count=0), Node(2, late_at_ms=late_at_ms)]
     assert choose_node(nodes, NOW, preferred=2) == expected
+
+
+def test_second_opinions_come_from_each_broker_in_turn():
+    rotation = Rotation(max)
+    assert [rotation.pick([2, 0, 1]) for _ in range(4)] == [2, 0, 1, 2]
+    assert [rotation.pick([1, 5]) for _ in range(3)] == [5, 1, 5]
 
 
 def test_a_second_opinion_comes_from_any_broker_that_may_respond():
