@@ -106,13 +106,11 @@ async def silent_connection(
     world: NetworkWorld, victim: Machine, then: SecondFault | None = None
 ) -> None:
     """One connection to the victim loses all packets, while new ones work."""
-    if world.random.random() < 0.7:  # Nodes open some connections only when they need them.
-        async with world.within("restart", SHORT):
-            await world.shut_down(world.random.choice(world.others(world.controller)))
-        is_idle = world.traffic.is_idle
-        await _return(world, rest_s=IDLE_S)
-        world.traffic.is_idle = is_idle
-    connection = _draw_connection(world, victim)
+    opened = await _restart_follower(world, victim) if world.random.random() < 0.7 else []
+    if opened and world.random.random() < 0.5:
+        connection = world.random.choice(opened)
+    else:
+        connection = _draw_connection(world, victim)
     ends = connection.address[0], connection.peer[0]
     async with world.within(_name("silent connection", then), SILENCE):
         log.info("SILENT %s to %s:%d", connection.process, *connection.peer)
@@ -233,6 +231,21 @@ SECOND_FAULTS = (pause, kill)
 
 def _name(fault: str, then: SecondFault | None) -> str:
     return fault if then is None else f"{fault}, then a {then.__name__}"
+
+
+async def _restart_follower(world: NetworkWorld, victim: Machine) -> list[Transport]:
+    """Return the connections to the victim that other nodes have needed only for a restart."""
+    follower, is_idle = world.random.choice(world.others(world.controller)), world.traffic.is_idle
+    before = world.network.connections_to(victim.host)
+    async with world.within("restart", SHORT):
+        await world.shut_down(follower)
+    await _return(world, rest_s=IDLE_S)
+    world.traffic.is_idle = is_idle
+    return [
+        each
+        for each in world.network.connections_to(victim.host)
+        if each not in before and each.address[0] not in (CLIENT_HOST, follower.host)
+    ]
 
 
 def _draw_connection(world: NetworkWorld, victim: Machine) -> Transport:
