@@ -76,9 +76,10 @@ class LogTruncation(NoOffset):
 
 
 class DeserializationError(error_class(ErrorCode.INVALID_RECORD)):
-    """A deserializer has raised `__cause__`; `record` has the key and the value as bytes."""
+    """A deserializer has raised the error in `__cause__`."""
 
     record: "ConsumerRecord"
+    """The record, with its key and value as bytes."""
 
 
 ProducerFenced: Final = error_class(ErrorCode.PRODUCER_FENCED)

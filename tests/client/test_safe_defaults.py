@@ -10,6 +10,7 @@ import sys
 import uuid
 from collections import Counter
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -21,10 +22,13 @@ from minikafka import (
     RebalanceListener,
     ShareConsumer,
     TopicPartition,
+    Worker,
     sync,
 )
+from minikafka.transport.connector import Connector
+from minikafka.ui.flow.member import Member
 
-from ..support.waiting import DEADLINE_MS, block_until
+from ..support.waiting import DEADLINE_MS, block_until, until
 
 pytestmark = pytest.mark.slow
 
@@ -154,6 +158,32 @@ def test_no_end_of_a_program_skips_a_record(orders, kind, is_blocking, ends, see
                 done.update(int(each.value) for each in itertools.chain(*batches.values()))
     assert sorted(done) == list(range(orders.count))
     assert ends != ["commit"] or set(done.values()) == {1}
+
+
+async def work(orders: Orders, done: list[int], count: int) -> None:
+    consumer = Consumer(orders.name, **orders.options)
+    async with Worker(consumer, lambda record: done.append(int(record.value))) as worker:
+        await worker.run(until=lambda _: len(done) >= count)
+
+
+async def flow(orders: Orders, done: list[int], count: int) -> None:
+    reader = SimpleNamespace(bootstrap_servers=orders.servers, connector=Connector())
+    member = Member(reader, orders.name, orders.name, "m", 1, lambda e: done.append(int(e.value)))
+    running = asyncio.create_task(member.run())
+    await until(lambda: len(done) >= count)
+    member.stop()
+    await running
+
+
+@pytest.mark.parametrize("run", [work, flow])
+async def test_our_own_consumers_repeat_nothing_after_a_clean_stop(orders, run, caplog):
+    done = []
+    for _ in range(3):
+        orders.write(30)
+        await run(orders, done, orders.count - 15)
+    await run(orders, done, orders.count)
+    assert sorted(done) == list(range(orders.count))
+    assert WARNING not in caplog.text
 
 
 @pytest.mark.parametrize("end", ["close", "unsubscribe", "listener"])
