@@ -31,13 +31,14 @@ from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from functools import partial
+from itertools import repeat
 from random import Random
 from types import TracebackType
 from typing import Any, Final, Literal, Self, Unpack
 
 from ..protocol.compression import CompressionType
 from ..protocol.errors import ErrorCode, KafkaError
-from ..protocol.records import RecordHeader
+from ..protocol.records import PLACE_BYTES, RecordHeader, encode_content
 from ..transport.connection import MAX_QUOTA_DELAY_MS
 from .administration.side_topics import SideTopics
 from .client import Client
@@ -56,20 +57,23 @@ from .produce.accumulator import (
     ADDED,
     BATCH_FULL,
     NO_ROOM,
+    RECORD_OVERHEAD_BYTES,
     Accumulator,
     AccumulatorSettings,
     record_bytes,
 )
 from .produce.buffers import PLAIN_TYPES, as_bytes, header_pairs, value_as_bytes
+from .produce.bulk import BulkAppender, Encoded, Span, room_for
 from .produce.delivery import Delivery
 from .produce.linger import DEFAULT_LINGER_MS
 from .produce.partitioner import (
     FunctionPartitioner,
+    Partitioner,
     PartitionerName,
     PartitionFunction,
     make_partitioner,
 )
-from .produce.sender import Record, Sender
+from .produce.sender import Sender
 from .produce.transactional_sender import TransactionalSender
 from .record import ConsumerRecord, RecordMetadata
 
@@ -79,6 +83,9 @@ Headers = Mapping[str, bytes | None] | Sequence[RecordHeader]
 CompressionName = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 Acks = Literal["all", -1, 0, 1]
 Serializer = Callable[[Any], bytes | None]
+OnSpan = Callable[[Span], object]
+Arguments = tuple[str, Any, Any, Headers | None, int | None, int | None]
+"""The arguments of `send`, as in a ProducerRecord."""
 
 BATCH_SIZE_BYTES: Final = 64 << 10  # Kafka's 16 KiB halve the throughput at the same latency.
 BUFFER_MEMORY_BYTES: Final = 32 << 20
@@ -86,9 +93,10 @@ MAX_REQUEST_BYTES: Final = 1 << 20  # also the largest record; the default limit
 CLOSE_AFTER_ERROR_S: Final = 5.0
 NO_TIMESTAMP: Final = -1
 MAX_TIMESTAMP_MS: Final = 2**63 - 1
+_WRONG_TYPE: Final = (TypeError, ValueError, AttributeError, OverflowError)
 
 
-class Producer(Client["_Running"]):
+class Producer(Client["Running"]):
     """Writes records; one per program is enough, since all tasks of its event loop can share it."""
 
     _FAILED_ABORT_LEVEL = logging.WARNING
@@ -202,6 +210,8 @@ class Producer(Client["_Running"]):
         self._serializes = key_serializer is not None or value_serializer is not None
         self._max_block_ms = max_block_ms
         self._wall_clock = wall_clock
+        self._small_bytes = (max_request_bytes - RECORD_OVERHEAD_BYTES) // 5
+        """Up to this encoded size, no record is too large, even if it has only headers."""
 
     async def start(self) -> Self:
         """Find the cluster; raises CannotConnect or KafkaTimeout within `request_timeout_ms`.
@@ -224,7 +234,7 @@ class Producer(Client["_Running"]):
             sender.start()
         else:
             sender = await self._start_transactional(network, accumulator, self._transactional_id)
-        self._running = _Running(network, accumulator, sender)
+        self._running = Running(network, accumulator, sender, self._partitioner)
         sigterm.add_in_loop(self, self._deliver_before_sigterm)
 
     async def _deliver_before_sigterm(self) -> None:
@@ -349,8 +359,7 @@ class Producer(Client["_Running"]):
         A batch that exceeds the topic's `max.message.bytes` is sent again in smaller batches. Only
         a single record above the limit fails, with MESSAGE_TOO_LARGE.
         """
-        # A blocking producer bypasses this method for records that need no wait and raise no error.
-        # So a new check also belongs in `blocking/posting.py::PostingProducer.post`.
+        # These are the steps of `_topic_for` and `_encode`, without the time for their calls.
         running = self._running
         if running is None or running.sender.refusal is not None:
             running = self._require_accepting()
@@ -382,15 +391,15 @@ class Producer(Client["_Running"]):
                 result, batch = running.append(
                     topic, partition, timestamp_ms, key, value, pairs, running.now_ms
                 )
-            if batch is not None:
-                delivery = Delivery(batch.delivery, batch.builder.record_count - 1)
-            else:
-                record = (topic, partition, timestamp_ms, key, value, pairs)
-                result, delivery = await self._append_in_turn(running, record)
-        except (TypeError, ValueError, AttributeError, OverflowError) as error:
+        except _WRONG_TYPE as error:
             if partition is None and isinstance(self._partitioner, FunctionPartitioner):
                 raise  # an error of the user's function
             raise _wrong_type(topic, key, value, error) from error
+        if batch is None:
+            content = self._content(topic, partition, key, value, pairs)
+            span = await self._append_one((timestamp_ms, content, topic, partition, None))
+            return span.delivery()
+        delivery = Delivery(batch.delivery, batch.builder.record_count - 1)
         if result != ADDED:
             running.sender.wake()
             if result == BATCH_FULL:
@@ -411,10 +420,27 @@ class Producer(Client["_Running"]):
         return await (await self.send(topic, value, key, headers, partition, timestamp_ms))
 
     async def send_many(
-        self, topic: str, values: Iterable[Any], key: Any = None, partition: int | None = None
+        self,
+        topic: str,
+        values: Iterable[Any],
+        key: Any = None,
+        partition: int | None = None,
+        *,
+        keys: Iterable[Any] | None = None,
     ) -> list[Delivery]:
-        """Send values in order; return their deliveries in order."""
-        return [await self.send(topic, value, key, None, partition) for value in values]
+        """Send values in order, faster than `send` can; return their deliveries in order.
+
+        `key` is for all records, and `keys` has one for each. If a record raises one of the errors
+        of `send`, the earlier ones are sent, and the later ones are not.
+        """
+        deliveries: dict[int, Delivery] = {}
+
+        def note(span: Span) -> None:
+            for index, number in span.tags():
+                deliveries[number] = Delivery(span.batch, index)
+
+        await self._send_all(many_arguments(topic, values, key, partition, keys), note)
+        return [deliveries[number] for number in range(len(deliveries))]
 
     async def send_later(
         self,
@@ -438,38 +464,12 @@ class Producer(Client["_Running"]):
         chosen now. The timestamp is the time at which the record reaches its topic, or -1 if the
         broker refuses the worker's clock. See docs/worker-reference.md#delayed-jobs.
         """
-        now_s = self._wall_clock()
-        due_ms, now_ms = delay_steps.due_time_ms(delay_s, at, now_s), int(now_s * 1000)
+        due_ms, now_ms = times_ms = self._due_time(delay_s, at)
         if due_ms <= now_ms:
             return await self.send(topic, value, key, headers, partition)
-        _check_topic(topic)
-        running = self._require_accepting()
-        running.network.metadata.use([topic], running.now_ms())
-        known = await running.side_topics.wait_for(topic, self._max_block_ms)
-        key, value = _as_bytes(topic, *self._serialize(key, value))
-        waits_in = await running.delay_topics.prepare(topic, self._max_block_ms)
-        known = running.network.metadata.topics.get(topic, known)  # It may be a new topic by now.
-        if partition is not None and not _has_partition(known, partition):
-            await running.network.topic_with(topic, partition, self._max_block_ms)
-        try:
-            if partition is None:
-                count = len(known.partitions)
-                partition = self._partitioner.partition(topic, key, count, known.available)
-            job = delay_steps.DelayedRecord(
-                topic, partition, key, value, header_pairs(headers or ()), due_ms
-            )
-            running.delay_topics.check_size(job, waits_in, self._settings.compression)
-            step, pairs = delay_steps.enter_step(job, now_ms)
-            record = (waits_in.name, step, now_ms, key, value, pairs)
-            result, delivery = await self._append_in_turn(self._require_accepting(), record)
-        except (TypeError, ValueError, AttributeError, OverflowError) as error:
-            if partition is None and isinstance(self._partitioner, FunctionPartitioner):
-                raise  # an error of the user's function
-            raise _wrong_type(topic, key, value, error) from error
-        if result == BATCH_FULL:
-            self._partitioner.batch_full(topic)
-            await _let_sender_run(delivery)
-        return delivery
+        known = await self._topic_for(topic, partition)
+        prepared = self._prepare(known, value, key, partition)
+        return (await self._append_later(known, prepared, headers, times_ms)).delivery()
 
     async def flush(self, timeout: float | None = None) -> None:
         """Wait until every record sent so far is written or has failed.
@@ -562,7 +562,7 @@ class Producer(Client["_Running"]):
         batches = () if self._running is None else self._running.accumulator.batches()
         return sum(batch.record_count for batch in batches)
 
-    def _require_running(self) -> "_Running":
+    def _require_running(self) -> "Running":
         running = super()._require_running()
         self._lifetime.check_loop()
         if running.sender.error is not None:
@@ -575,7 +575,7 @@ class Producer(Client["_Running"]):
             raise ValueError("this producer has no transactions: create it with a transactional_id")
         return sender
 
-    def _require_accepting(self) -> "_Running":
+    def _require_accepting(self) -> "Running":
         """Return the running parts; raises the reason why no records can be sent now."""
         running = self._require_running()
         if running.sender.refusal is not None:
@@ -632,13 +632,89 @@ class Producer(Client["_Running"]):
             value = self._value_serializer(value)
         return key, value
 
-    async def _append_in_turn(self, running: "_Running", record: Record) -> tuple[int, Delivery]:
-        """Append a record when there is memory; raises KafkaTimeout and MessageTooLarge."""
-        _, _, _, key, value, headers = record
-        if record_bytes(key, value, headers) > self._settings.max_record_bytes:
-            raise _too_large(record, self._settings.max_record_bytes)
-        appended = await running.sender.append_in_turn(record, self._max_block_ms)
-        if appended is None:
+    async def _topic_for(self, topic: str, partition: int | None) -> TopicInfo:
+        """Return the topic of a record, when it is known and has this partition."""
+        _check_topic(topic)
+        running = self._require_accepting()
+        known = await running.side_topics.wait_for(topic, self._max_block_ms)
+        if partition is not None and not _has_partition(known, partition):
+            known = await running.network.topic_with(topic, partition, self._max_block_ms)
+        return known
+
+    def _prepare(
+        self, known: TopicInfo, value: Any, key: Any, partition: int | None
+    ) -> tuple[bytes | None, bytes | None, int | None]:
+        """Return key, value and partition; a sticky partition is chosen when it is needed."""
+        if self._serializes:
+            key, value = self._serialize(key, value)
+        if type(value) not in PLAIN_TYPES or type(key) not in PLAIN_TYPES:
+            key, value = _as_bytes(known.name, key, value)
+        if partition is None and (key is not None or not self._partitioner.is_sticky):
+            count = len(known.partitions)
+            partition = self._partitioner.partition(known.name, key, count, known.available)
+        return key, value, partition
+
+    def _encode(self, known: TopicInfo, arguments: Arguments, tag: object) -> Encoded:
+        """Check and encode a record, which cannot change afterwards. Any thread can call this."""
+        topic, value, key, headers, partition, timestamp_ms = arguments
+        key, value, partition = self._prepare(known, value, key, partition)
+        if timestamp_ms is None:
+            timestamp_ms = int(self._wall_clock() * 1000)
+        if type(timestamp_ms) is not int or not 0 <= timestamp_ms <= MAX_TIMESTAMP_MS:
+            _check_timestamp(topic, timestamp_ms)
+        content = self._content(topic, partition, key, value, headers)
+        return timestamp_ms, content, topic, partition, tag
+
+    def _content(
+        self,
+        topic: str,
+        partition: int | None,
+        key: bytes | None,
+        value: bytes | None,
+        headers: Headers | None,
+    ) -> bytes:
+        """Encode key, value and headers; raises TypeError and MessageTooLarge."""
+        try:
+            pairs = header_pairs(headers) if headers else ()
+            content = encode_content(key, value, pairs)
+        except _WRONG_TYPE as error:
+            raise _wrong_type(topic, key, value, error) from error
+        if len(content) > self._small_bytes:
+            limit_bytes = self._settings.max_record_bytes
+            if record_bytes(key, value, pairs) > limit_bytes:
+                raise _too_large(topic, partition, len(key or b"") + len(value or b""), limit_bytes)
+        return content
+
+    async def _send_all(self, records: Iterable[Arguments], on_span: OnSpan) -> None:
+        """Append records in chunks of about one batch; their tags count from 0."""
+        topics, settings = self._require_accepting().topics, self._settings
+        chunk_bytes = min(settings.batch_size_bytes, BATCH_SIZE_BYTES)
+        chunk_bytes = min(chunk_bytes, settings.buffer_memory_bytes // 8)
+        chunk: list[Encoded] = []
+        size_bytes = 0
+        try:
+            for number, record in enumerate(records):
+                known, partition = topics.get(record[0]), record[4]
+                if known is None or not (partition is None or _has_partition(known, partition)):
+                    known = await self._topic_for(record[0], partition)
+                chunk.append(encoded := self._encode(known, record, number))
+                size_bytes += len(encoded[1]) + PLACE_BYTES
+                if size_bytes >= chunk_bytes:
+                    full, chunk, size_bytes = chunk, [], 0
+                    await self._append_all(full, on_span)
+                    await sleep(0)  # Otherwise the buffer would be full before the sender runs.
+        except Exception:
+            if chunk:
+                await self._append_all(chunk, on_span)
+            raise
+        if chunk:
+            await self._append_all(chunk, on_span)
+
+    async def _append_all(self, records: list[Encoded], on_span: OnSpan) -> None:
+        """Append records when there is memory for all of them; raises KafkaTimeout."""
+        running = self._require_accepting()
+        append = partial(running.append_all, records, on_span)
+        if not await running.sender.append_in_turn(room_for(records), append, self._max_block_ms):
             self._require_accepting()
             limit_bytes = self._settings.buffer_memory_bytes
             raise KafkaTimeout(
@@ -646,15 +722,96 @@ class Producer(Client["_Running"]):
                 f"brokers are slow or unreachable; see buffer_memory_bytes and max_block_ms"
                 f"{_last_error(running)}"
             )
-        return appended
+
+    async def _append_one(self, record: Encoded, on_span: OnSpan | None = None) -> Span:
+        """Do the same for one record."""
+        spans: list[Span] = []
+
+        def note(span: Span) -> None:
+            spans.append(span)
+            if on_span is not None:
+                on_span(span)
+
+        try:
+            await self._append_all([record], note)
+        except asyncio.CancelledError:
+            for span in spans:
+                span.delivery().cancel()  # The program does not get it, so it cannot check it.
+            raise
+        if spans[0].result == BATCH_FULL:
+            await _let_sender_run(spans[0].delivery())
+        return spans[0]
+
+    def _due_time(self, delay_s: float | timedelta | None, at: datetime | None) -> tuple[int, int]:
+        """Return when a delayed record is due, and the present time, in ms since 1970."""
+        now_s = self._wall_clock()
+        return delay_steps.due_time_ms(delay_s, at, now_s), int(now_s * 1000)
+
+    async def _append_later(
+        self,
+        known: TopicInfo,
+        prepared: tuple[bytes | None, bytes | None, int | None],
+        headers: Headers | None,
+        times_ms: tuple[int, int],
+        tag: object = None,
+        on_span: OnSpan | None = None,
+    ) -> Span:
+        """Append a record to its delay topic, with the results of `_prepare` and `_due_time`."""
+        topic, (key, value, partition), (due_ms, now_ms) = known.name, prepared, times_ms
+        key, value = _as_bytes(topic, key, value)
+        running = self._require_accepting()
+        running.network.metadata.use([topic], running.now_ms())
+        waits_in = await running.delay_topics.prepare(topic, self._max_block_ms)
+        if partition is None:
+            count = len(known.partitions)
+            partition = self._partitioner.partition(topic, key, count, known.available)
+        try:
+            job = delay_steps.DelayedRecord(
+                topic, partition, key, value, header_pairs(headers or ()), due_ms
+            )
+            running.delay_topics.check_size(job, waits_in, self._settings.compression)
+            step, pairs = delay_steps.enter_step(job, now_ms)
+        except _WRONG_TYPE as error:
+            raise _wrong_type(topic, key, value, error) from error
+        content = self._content(waits_in.name, step, key, value, pairs)
+        span = await self._append_one((now_ms, content, waits_in.name, step, tag), on_span)
+        if span.result == BATCH_FULL:
+            self._partitioner.batch_full(topic)
+        return span
 
 
-class _Running:
+async def send_records(producer: Producer, records: Iterable[Arguments], on_span: OnSpan) -> None:
+    """Send records of any topics like `send_many`, without a Delivery for each.
+
+    `on_span` gets those that were appended to one batch. The records are read one by one. If one of
+    them or their iterator raises an error, all earlier ones are appended first, so another call
+    with the same iterator continues behind it.
+    """
+    await producer._send_all(records, on_span)  # pyright: ignore[reportPrivateUsage]
+
+
+def many_arguments(
+    topic: str, values: Iterable[Any], key: Any, partition: int | None, keys: Iterable[Any] | None
+) -> Iterable[Arguments]:
+    """Return the arguments of `send` for those of `send_many`; raises ValueError."""
+    if keys is None:
+        keys = repeat(key)
+    elif key is not None:
+        raise ValueError("pass key for all records, or keys with one for each, but not both")
+    else:
+        values, keys = list(values), list(keys)
+        if len(keys) != len(values):
+            raise ValueError(f"send_many has got {len(keys)} keys for {len(values)} values")
+    return zip(repeat(topic), values, keys, repeat(None), repeat(partition), repeat(None))
+
+
+class Running:
     """The parts of a started producer, with direct references to what send() needs."""
 
     __slots__ = (
         "accumulator",
         "append",
+        "bulk",
         "delay_topics",
         "network",
         "now_ms",
@@ -665,7 +822,9 @@ class _Running:
         "waiting",
     )
 
-    def __init__(self, network: Network, accumulator: Accumulator, sender: Sender) -> None:
+    def __init__(
+        self, network: Network, accumulator: Accumulator, sender: Sender, partitioner: Partitioner
+    ) -> None:
         self.network = network
         self.accumulator = accumulator
         self.sender = sender
@@ -676,6 +835,14 @@ class _Running:
         self.now_ms = partial(_now_in_loop_ms, network)
         self.side_topics = SideTopics(network, partial(_has_records_for, accumulator))
         self.delay_topics = DelayTopics(network, self.side_topics)
+        self.bulk = BulkAppender(accumulator, partitioner, self.topics, self.now_ms)
+
+    def append_all(self, records: list[Encoded], on_span: OnSpan) -> None:
+        """Append records for which there is room."""
+        for span in self.bulk.append(records):
+            on_span(span)
+            if span.result != ADDED:
+                self.sender.wake()
 
 
 async def _let_sender_run(delivery: Delivery) -> None:
@@ -700,7 +867,7 @@ def _now_in_loop_ms(network: Network) -> int:
     return network.now_ms()
 
 
-def _last_error(running: _Running) -> str:
+def _last_error(running: Running) -> str:
     """Return the last error of an unfinished batch, as the end of a timeout message."""
     errors = map(running.sender.last_error, running.accumulator.batches())
     return next((f"; {error}" for error in errors if error is not None), "")
@@ -752,11 +919,10 @@ def _check_timestamp(topic: str, timestamp_ms: Any) -> None:
         raise ValueError(f"timestamp_ms for topic {topic} must be {limits}, not {timestamp_ms}")
 
 
-def _too_large(record: Record, limit_bytes: int) -> KafkaError:
-    topic, partition, _, key, value, _ = record
-    size_bytes = len(key or b"") + len(value or b"")
+def _too_large(topic: str, partition: int | None, size_bytes: int, limit_bytes: int) -> KafkaError:
+    name = topic if partition is None else f"{topic}-{partition}"
     message = (
-        f"a record of {size_bytes} bytes for {topic}-{partition} exceeds "
+        f"a record of {size_bytes} bytes for {name} exceeds "
         f"max_request_bytes={limit_bytes}: raise it, and max.message.bytes of the topic; or send "
         f"less at a time"
     )

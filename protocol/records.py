@@ -44,6 +44,7 @@ __all__ = [
     "MAGIC",
     "MAX_SEQUENCE",
     "NULL",
+    "PLACE_BYTES",
     "BatchBuilder",
     "BatchHeader",
     "Columns",
@@ -53,6 +54,7 @@ __all__ = [
     "assign_offset",
     "build_batch",
     "crc_matches",
+    "encode_content",
     "encode_nullable",
     "encode_record_headers",
     "encode_varint",
@@ -67,6 +69,8 @@ __all__ = [
 RecordHeader: TypeAlias = tuple[str, bytes | None]
 
 NULL: Final = b"\x01"  # length -1: null
+PLACE_BYTES: Final = 21
+"""The most that a record needs besides its content: for length, attributes and the two deltas."""
 RECORDS_AT_ONCE: Final = 256
 """Number of records decoded in one run: many for speed, but few enough to limit memory."""
 
@@ -350,6 +354,31 @@ class BatchBuilder:
         self.record_count = count + 1
         return len(buffer)
 
+    def extend(self, records: Sequence[Sequence[Any]], max_bytes: int) -> int:
+        """Add the first record, and further ones that fit into `max_bytes`; return how many.
+
+        Each begins with its timestamp and the result of `encode_content`.
+        """
+        first_count = count = self.record_count
+        if count == 0:
+            self._base_timestamp = self._max_timestamp = records[0][0]
+        varint, buffer, max_bytes = _VARINTS, self._buffer, max_bytes - PLACE_BYTES
+        last, start = None, b""
+        for record in records:
+            content = record[1]
+            if len(buffer) + len(content) > max_bytes and count > first_count:
+                break
+            if (timestamp := record[0]) != last:
+                last, start = timestamp, b"\0" + varint[timestamp - self._base_timestamp]
+                self._max_timestamp = max(self._max_timestamp, timestamp)
+            place = start + varint[count]
+            buffer += varint[len(place) + len(content)]
+            buffer += place
+            buffer += content
+            count += 1
+        self.record_count = count
+        return count - first_count
+
     def build(
         self,
         base_offset: int = 0,
@@ -422,6 +451,20 @@ _VARINTS: Final = _Varints()
 def encode_nullable(data: bytes | None) -> bytes:
     """Return `data` with its length, or a null."""
     return NULL if data is None else _VARINTS[len(data)] + data
+
+
+def encode_content(
+    key: bytes | None, value: bytes | None, headers: Sequence[RecordHeader]
+) -> bytes:
+    """Return the part of a record that does not depend on its place in a batch."""
+    return b"".join(
+        (
+            NULL if key is None else _VARINTS[len(key)] + key,
+            NULL if value is None else _VARINTS[len(value)],
+            value or b"",
+            encode_record_headers(headers) if headers else b"\0",
+        )
+    )
 
 
 def encode_record_headers(headers: Sequence[RecordHeader]) -> bytes:

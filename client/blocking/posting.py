@@ -1,144 +1,199 @@
-"""Lets a blocking `send` return before the background loop has its record.
+"""Passes the records of a blocking producer to the background loop, many at a time.
 
-    caller's thread:  post ──> returns
-    background loop:   └─────> append to the accumulator, as with any other record
+    caller's thread:  serialize, choose the partition, encode ──> Mailbox ──> `send` returns
+    background loop:                  one wake-up for all that have come └──> accumulator
 
-A record is *posted* if the asyncio `send` would neither wait nor raise for it, and would call no
-function of the program. For any other record, the blocking `send` runs that method in the loop and
-waits for it. So each error is still raised by the call that caused it. Pure serializers have run in
-the caller's thread before, so their records can be posted too.
+The caller finds every fault of a record, so each error is raised by the call that caused it. If the
+mailbox or the buffer is full, the caller waits until the loop has appended its record.
 
-The loop runs posted records and other calls in the order of their arrival. So a later `send`,
-`flush` or `close` finds the record in the buffer, and so does the end of the process. If another
-thread fills the buffer at the same moment, the posted records are appended beyond its limit.
+Ctrl-C can stop the caller anywhere, so it only adds to a list. The loop empties that list before it
+handles any other call: a later `flush`, commit or `close` finds the record in the buffer, and so
+does the end of the process. If another thread fills the buffer at the same moment, posted records
+are appended beyond its limit.
 """
 
-from collections.abc import Callable, Sequence
-from typing import Any, Final, NamedTuple
+import contextlib
+from collections.abc import Callable, Generator
+from datetime import datetime, timedelta
+from typing import Any, Final, cast
 
-from ...protocol.records import RecordHeader
-from ..produce.accumulator import BATCH_FULL, record_bytes
-from ..produce.buffers import header_pairs
+from ...protocol.records import PLACE_BYTES
+from ..network.metadata import TopicInfo
+from ..produce.accumulator import ADDED, BatchDelivery
+from ..produce.bulk import Encoded, Span, room_for
 from ..produce.delivery import Delivery
 from ..produce.partitioner import FunctionPartitioner
-from ..producer import MAX_TIMESTAMP_MS, NO_TIMESTAMP, Producer
-from ..serializers import is_pure
+from ..producer import Headers, Producer, Running
+from ..record import RecordMetadata
+from .record_future import FutureTracker, RecordFuture
 
-MAX_POSTED: Final = 256
+MAX_POSTED: Final = 1024
 """With so many posted records, `send` waits: a busy caller would keep the GIL from the loop."""
-MAX_POSTED_RECORD_BYTES: Final = 16 << 10
-"""Each posted record counts as this much buffer memory, so that threads need no shared total."""
-
-_IMMUTABLE: Final = (bytes, type(None))
-"""The program could change a bytearray before the loop has copied it."""
-
-OnAppended = Callable[[Delivery], object]
+MAX_POSTED_BYTES: Final = 256 << 10
+"""The same for large records, which need their memory twice while they are appended."""
 
 
-class _Serialized(NamedTuple):
-    """Takes the place of a value, so that `send` does not serialize the record again."""
+class Mailbox:
+    """The posted records of a running producer. Only `take` belongs to the loop."""
 
-    key: Any
-    value: Any
+    def __init__(self, running: Running, on_span: Callable[[Span], None]) -> None:
+        """The loop calls `on_span` for the records that it has appended."""
+        self.ending_count = 0
+        """The calls in progress that end a transaction."""
+        self._running = running
+        self._on_span = on_span
+        self._buffer_bytes = running.accumulator.settings.buffer_memory_bytes
+        self._records: list[Encoded] = []
+        self._size_bytes = 0
+        self._is_announced = False
+
+    def topic(self, name: str, partition: int | None) -> TopicInfo | None:
+        """Return a topic; None if the loop has to look it up, or to refuse the record."""
+        running = self._running
+        known = running.topics.get(name)
+        if known is None or running.sender.refusal is not None:
+            return None
+        if partition is None or (type(partition) is int and 0 <= partition < len(known.partitions)):
+            return known
+        return None
+
+    def post(self, record: Encoded) -> bool:
+        """Leave a record for the loop; return False if the caller has to wait for room instead."""
+        running, room = self._running, len(record[1]) + PLACE_BYTES
+        # This is read first, because the loop lowers it after it has used the memory.
+        size_bytes = self._size_bytes + room
+        if (
+            size_bytes > MAX_POSTED_BYTES
+            or size_bytes + running.accumulator.buffered_bytes > self._buffer_bytes
+            or len(self._records) >= MAX_POSTED
+            or running.waiting
+        ):
+            return False
+        try:
+            self._size_bytes += room
+            self._records.append(record)
+            if not self._is_announced:
+                self._is_announced = True
+                running.network.loop.call_soon_threadsafe(self.take)
+        except BaseException:  # After Ctrl-C, later records would rely on a missing wake-up.
+            running.network.loop.call_soon_threadsafe(self.take)
+            raise
+        return True
+
+    @property
+    def may_refuse(self) -> bool:
+        """Whether a record that was posted before now may have missed its transaction."""
+        return self.ending_count > 0 or self._running.sender.refusal is not None
+
+    def take(self) -> None:
+        """Append the posted records; if the producer has stopped accepting them, they fail."""
+        self._is_announced = False
+        if not (records := self._records.copy()):
+            return
+        del self._records[: len(records)]
+        if self._running.sender.refusal is None:
+            self._running.append_all(records, self._on_span)
+        else:
+            self._refuse(records, self._running.sender.refusal)
+        self._size_bytes -= room_for(records)
+
+    def _refuse(self, records: list[Encoded], error: BaseException) -> None:
+        batch = BatchDelivery(records[0][2], -1)
+        batch.loop = self._running.network.loop
+        batch.timestamps.extend(record[0] for record in records)
+        span = Span(batch, 0, records, ADDED)
+        for _, future in span.tags():
+            future.refusal = error
+        self._on_span(span)
+        self._running.sender.fail_delivery(batch, error)
 
 
 class PostingProducer(Producer):
-    """The producer behind a blocking one."""
+    """The producer behind a blocking one. Its async methods run in the loop, the others anywhere.
+
+    The tag of each record is its RecordFuture.
+    """
 
     def __init__(self, *args: Any, **options: Any) -> None:
         """The options are those of a Producer."""
         super().__init__(*args, **options)
-        self._posted: set[OnAppended] = set()
-        """The callbacks of the posted records that the loop has not appended yet."""
-        are_pure = is_pure(self._key_serializer) and is_pure(self._value_serializer)
-        self._serializes_in_caller = self._serializes and are_pure
-        has_functions = not are_pure or isinstance(self._partitioner, FunctionPartitioner)
-        # Another thread could commit the transaction while a posted record is on its way.
-        self._can_post = not has_functions and self._transactional_id is None
+        self.mailbox: Mailbox | None = None
+        self.has_functions = self._serializes or isinstance(self._partitioner, FunctionPartitioner)
+        """Whether a record needs code of the program."""
+        self.has_transactions = self._transactional_id is not None
+        self._futures = FutureTracker()
+
+    encode = Producer._encode
+    prepare = Producer._prepare
+    topic_for = Producer._topic_for
+
+    @property
+    def max_block_ms(self) -> int:
+        """The limit of each wait of `send`."""
+        return self._max_block_ms
+
+    def due_time(self, delay_s: float | timedelta | None, at: datetime | None) -> tuple[int, int]:
+        """Return when a delayed record is due, and the present time, in ms since 1970."""
+        return self._due_time(delay_s, at)
+
+    async def append(self, record: Encoded) -> None:
+        """Append a record behind the posted ones, as soon as there is room."""
+        await self._append_one(record, self._futures.follow)
+
+    async def result_of(self, future: RecordFuture) -> RecordMetadata:
+        """Wait for a record in the loop, which is faster than a wait for its future."""
+        await self.take_posted()
+        return await Delivery(cast(BatchDelivery, future.batch), future.index)
+
+    async def append_later(
+        self,
+        known: TopicInfo,
+        prepared: tuple[bytes | None, bytes | None, int | None],
+        headers: Headers | None,
+        times_ms: tuple[int, int],
+        future: RecordFuture,
+    ) -> None:
+        """Append a delayed record, with the results of `prepare` and `due_time`."""
+        await self._append_later(known, prepared, headers, times_ms, future, self._futures.follow)
+
+    async def take_posted(self) -> None:
+        """Return when each record that was posted so far is appended or refused."""
+        if self.mailbox is not None:
+            self.mailbox.take()
 
     async def close_for_caller(self, timeout: float | None, raises_unseen: bool) -> None:
         """Like `close`; only the caller's thread knows whether it is raising an exception."""
         self._prepare_close(raises_unseen=raises_unseen)
         await self.close(timeout)
 
-    def prepare(self, key: Any, value: Any) -> tuple[Any, Any]:
-        """Return the key and value for `post` or `send_prepared`; runs pure serializers."""
-        return super()._serialize(key, value) if self._serializes_in_caller else (key, value)
+    async def commit_transaction(self) -> None:
+        """Commit, with all records whose `send` has returned."""
+        with self._ending_transaction():
+            await super().commit_transaction()
 
-    async def send_prepared(self, topic: str, value: Any, key: Any, *rest: Any) -> Delivery:
-        """Like `send`, for a key and a value from `prepare`."""
-        if self._serializes_in_caller:
-            value = _Serialized(key, value)
-        return await self.send(topic, value, key, *rest)
+    async def abort_transaction(self) -> None:
+        """Abort, with all records whose `send` has returned."""
+        with self._ending_transaction():
+            await super().abort_transaction()
 
-    def _serialize(self, key: Any, value: Any) -> tuple[bytes | None, bytes | None]:
-        return value if type(value) is _Serialized else super()._serialize(key, value)
+    @contextlib.contextmanager
+    def _ending_transaction(self) -> Generator[None]:
+        """Announce the end before the mailbox is emptied, so that no later record is overlooked."""
+        if (mailbox := self.mailbox) is None:
+            raise self._lifetime.not_running()
+        mailbox.ending_count += 1
+        try:
+            yield
+        finally:
+            mailbox.ending_count -= 1
 
-    def post(
-        self,
-        topic: str,
-        value: Any,
-        key: Any,
-        headers: Any,
-        partition: int | None,
-        timestamp_ms: int | None,
-        on_appended: OnAppended,
-    ) -> bool:
-        """Pass a prepared record to the loop from any thread; False if it needs `send_prepared`.
+    async def _start(self) -> None:
+        if self._running is None:
+            await super()._start()
+            self.mailbox = Mailbox(super()._require_running(), self._futures.follow)
 
-        The loop calls `on_appended` with the record's delivery, in the caller's context.
-        """
-        running = self._running
-        if not self._can_post or running is None or running.sender.refusal is not None:
-            return False
-        known, pairs = running.topics.get(topic), _copy_of(headers)
-        is_immutable = type(key) in _IMMUTABLE and type(value) in _IMMUTABLE
-        if known is None or pairs is None or not is_immutable:
-            return False
-        # The count is read first, because the loop lowers it after it has used the memory.
-        count, settings = len(self._posted) + 1, self._settings
-        free_bytes = settings.buffer_memory_bytes - running.accumulator.buffered_bytes
-        max_bytes = min(MAX_POSTED_RECORD_BYTES, settings.max_record_bytes)
-        partition_count = len(known.partitions)
-        if (
-            running.waiting
-            or count > min(MAX_POSTED, free_bytes // MAX_POSTED_RECORD_BYTES)
-            or record_bytes(key, value, pairs) > max_bytes
-            or not _is_within(0 if partition is None else partition, 0, partition_count - 1)
-        ):
-            return False
-        # The clock is read last, because `send` reads it too, and a test's clock may count calls.
-        if timestamp_ms is None:
-            timestamp_ms = int(self._wall_clock() * 1000)
-        if not _is_within(timestamp_ms, NO_TIMESTAMP, MAX_TIMESTAMP_MS):
-            return False
-
-        def append() -> None:
-            if (chosen := partition) is None:
-                chosen = self._partitioner.partition(topic, key, partition_count, known.available)
-            record = (topic, chosen, timestamp_ms, key, value, pairs)
-            result, delivery = running.sender.append_posted(record)
-            self._posted.discard(on_appended)
-            if result == BATCH_FULL:
-                self._partitioner.batch_full(topic)
-            on_appended(delivery)
-
-        self._posted.add(on_appended)
-        running.network.loop.call_soon_threadsafe(append)
-        return True
-
-
-def _copy_of(headers: Any) -> Sequence[RecordHeader] | None:
-    """Return a copy of the headers; None unless they can certainly be encoded."""
-    if type(headers) not in (dict, list, tuple):  # An iterator can be read only once.
-        return () if headers is None else None
-    try:
-        pairs = header_pairs(headers)
-    except (TypeError, ValueError):
-        return None
-    # Not every string outside ASCII can be encoded.
-    return pairs if all(type(name) is str and name.isascii() for name, _ in pairs) else None
-
-
-def _is_within(number: object, first: int, last: int) -> bool:
-    return type(number) is int and first <= number <= last
+    def _require_running(self) -> Running:
+        running = super()._require_running()
+        if self.mailbox is not None:
+            self.mailbox.take()
+        return running

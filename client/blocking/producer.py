@@ -3,16 +3,19 @@
 import contextlib
 import functools
 import sys
+import threading
 from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping
 from concurrent.futures import Future
 from datetime import datetime, timedelta
 from typing import Any, Concatenate, Self
 
 from .. import producer
+from ..errors import KafkaTimeout
 from ..lifecycle.process_end import sigterm
+from ..network.metadata import TopicInfo
 from ..options.config import options_of
 from ..record import RecordMetadata
-from .background_loop import background_loop, end_process, log
+from .background_loop import background_loop, end_process
 from .posting import PostingProducer
 from .record_future import RecordFuture
 from .wrappers import (
@@ -26,6 +29,8 @@ from .wrappers import (
     same_options,
     starting,
 )
+
+Step = Callable[[TopicInfo, Any, RecordFuture], RecordFuture]
 
 
 def opening(
@@ -64,7 +69,8 @@ class Producer:
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         self.asyncio_client = PostingProducer(*args, **kwargs)
         self.background = background_loop()
-        self._logged: BaseException | None = None
+        self._turn = threading.RLock() if self.asyncio_client.has_functions else None
+        """Held while the program's functions run; a logging or signal handler may send again."""
 
     @classmethod
     def from_config(cls, config: Mapping[str, object]) -> Self:
@@ -94,33 +100,43 @@ class Producer:
     ) -> Future[RecordMetadata]:
         """Add a record to the buffer, and return a future of its position.
 
-        Waits up to `max_block_ms` for free buffer memory and for the metadata of a new topic, then
-        raises KafkaTimeout. Raises MessageTooLarge, and ValueError for an unknown partition.
+        Waits up to `max_block_ms` for free buffer memory, for the metadata of a new topic, and for
+        the serializers of another thread, then raises KafkaTimeout. Raises MessageTooLarge, and
+        ValueError for an unknown partition.
         """
-
-        async def send() -> None:
-            future.follow(await self.asyncio_client.send_prepared(*record))
-
-        self.background.check_caller()
-        key, value = self.asyncio_client.prepare(key, value)
-        record = (topic, value, key, headers, partition, timestamp_ms)
-        future = RecordFuture(self.background, self._prepare_send())
-        if self.background.is_green or not self.asyncio_client.post(*record, future.follow):
-            self.background.run(send())
+        future = self._send((topic, value, key, headers, partition, timestamp_ms))
+        if self.background.is_green:  # The loop runs only while its callers wait.
+            self.background.run(self.asyncio_client.take_posted())
         return future
 
+    def send_and_wait(
+        self,
+        topic: str,
+        value: Any = None,
+        key: Any = None,
+        headers: producer.Headers | None = None,
+        partition: int | None = None,
+        timestamp_ms: int | None = None,
+    ) -> RecordMetadata:
+        """Send a record and wait until it is written; raises its error."""
+        future = self._send((topic, value, key, headers, partition, timestamp_ms), is_quiet=True)
+        return self.background.run(self.asyncio_client.result_of(future))
+
     def send_many(
-        self, topic: str, values: Iterable[Any], key: Any = None, partition: int | None = None
+        self,
+        topic: str,
+        values: Iterable[Any],
+        key: Any = None,
+        partition: int | None = None,
+        *,
+        keys: Iterable[Any] | None = None,
     ) -> list[Future[RecordMetadata]]:
-        """Send values in order and return their futures; faster than single sends."""
-
-        async def send() -> list[Future[RecordMetadata]]:
-            deliveries = await self.asyncio_client.send_many(topic, listed, key, partition)
-            return [RecordFuture(self.background, log_error).follow(each) for each in deliveries]
-
-        listed = list(values)  # in this thread, because an iterator may block, or call a client
-        log_error = self._prepare_send()
-        return self.background.run(send())
+        """Send values in order, and return their futures; see `minikafka.Producer.send_many`."""
+        records = producer.many_arguments(topic, list(values), key, partition, keys)
+        futures: list[Future[RecordMetadata]] = [self._send(each) for each in records]
+        if self.background.is_green:
+            self.background.run(self.asyncio_client.take_posted())
+        return futures
 
     def send_later(
         self,
@@ -137,17 +153,18 @@ class Producer:
 
         The future gives its position in the delay topic. See `minikafka.Producer.send_later`.
         """
+        client = self.asyncio_client
+        due_ms, now_ms = times_ms = client.due_time(delay_s, at)
+        if due_ms <= now_ms:
+            return self.send(topic, value, key, headers, partition)
 
-        async def send() -> Future[RecordMetadata]:
-            delivery = await self.asyncio_client.send_later(
-                topic, value, key, headers, partition, delay_s=delay_s, at=at
-            )
-            return RecordFuture(self.background, log_error).follow(delivery)
+        def append(known: TopicInfo, value: Any, future: RecordFuture) -> RecordFuture:
+            prepared = client.prepare(known, value, key, partition)
+            self.background.run(client.append_later(known, prepared, headers, times_ms, future))
+            return future
 
-        log_error = self._prepare_send()
-        return self.background.run(send())
+        return self._in_turn(append, self._topic_for(topic, partition), value, self._new_future())
 
-    send_and_wait = blocking(producer.Producer.send_and_wait)
     flush = finishing(producer.Producer.flush)
     partitions_for = blocking(producer.Producer.partitions_for)
 
@@ -175,17 +192,58 @@ class Producer:
             raise
         self.background.wait_for_callbacks()
 
-    def _prepare_send(self) -> Callable[[BaseException], None] | None:
-        """Wait for callbacks that have fallen behind; return the function to log an error with.
+    def _send(self, arguments: producer.Arguments, is_quiet: bool = False) -> RecordFuture:
+        known = self._topic_for(arguments[0], arguments[4])
+        return self._in_turn(self._post, known, arguments, self._new_future(is_quiet))
 
-        A logging handler may send our own warnings. Logging their failure would never end.
-        """
-        if self.background.callbacks.is_full:
-            self.background.wait_for_callbacks()
-        return None if self.background.logs.is_current_thread else self._log_error
+    def _topic_for(self, topic: str, partition: int | None) -> TopicInfo:
+        """Return the topic of a record; raises the reason why the producer cannot accept it."""
+        self.background.check_caller()
+        client = self.asyncio_client
+        known = client.mailbox and client.mailbox.topic(topic, partition)
+        return known or self.background.run(client.topic_for(topic, partition))
 
-    def _log_error(self, error: BaseException) -> None:
-        """Log the error of a record, but only once for all records of a batch."""
-        if error is not self._logged:
-            self._logged = error
-            log.warning("records were not delivered: %s", error)
+    def _new_future(self, is_quiet: bool = False) -> RecordFuture:
+        """Return a future, after a wait for callbacks that have fallen behind."""
+        background = self.background
+        if background.callbacks.is_full:
+            background.wait_for_callbacks()
+        future = RecordFuture(background)
+        # A logging handler may send our own warnings. Logging their failure would never end.
+        if is_quiet or background.logs.is_current_thread:
+            future.is_seen = future.is_quiet = True
+        return future
+
+    def _in_turn(
+        self, step: Step, known: TopicInfo, record: Any, future: RecordFuture
+    ) -> RecordFuture:
+        """Take a step that may call the program's functions, while no other thread does so."""
+        if (turn := self._turn) is None:
+            return step(known, record, future)
+        limit_ms = self.asyncio_client.max_block_ms
+        try:  # This includes `acquire`, because Ctrl-C can come as soon as that returns.
+            if not turn.acquire(True, min(limit_ms / 1000, threading.TIMEOUT_MAX)):
+                raise KafkaTimeout(
+                    f"another thread has been in `send` for max_block_ms={limit_ms}: the buffer "
+                    "is full, or a serializer or partitioner waits for a lock"
+                )
+            return step(known, record, future)
+        finally:
+            try:  # noqa: SIM105 - Ctrl-C can interrupt the code of `suppress`
+                turn.release()
+            except RuntimeError:
+                pass  # This thread has not got the lock.
+
+    def _post(
+        self, known: TopicInfo, arguments: producer.Arguments, future: RecordFuture
+    ) -> RecordFuture:
+        """Encode a record and pass it on, so that records keep the order of their serializers."""
+        client = self.asyncio_client
+        record, mailbox = client.encode(known, arguments, future), client.mailbox
+        if mailbox is None or not mailbox.post(record):
+            self.background.run(client.append(record))
+        elif client.has_transactions and (mailbox.may_refuse or future.refusal):
+            self.background.run(client.take_posted())  # Another thread is ending the transaction.
+            if future.refusal is not None:
+                raise future.refusal
+        return future

@@ -1,91 +1,131 @@
 """The future that a blocking `send` returns.
 
-    BatchDelivery ──on_done──> _BatchFutures ──weak references──> RecordFuture
+    RecordFuture ──index──> BatchDelivery ──on_done──> _Waiting ──> the futures that are in use
 
-A future takes far more memory than a small record, and most programs drop it at once. So the
-producer does not keep a future alive, unless it has a callback. The batch logs its own error.
+The state of a `Future`, with its lock, costs more time and memory than a small record, and most
+programs drop the future at once. So a RecordFuture only knows its place in a batch, and reads its
+result there. It gets that state when it is *used*: by a wait, a callback, or a function such as
+`concurrent.futures.wait`. From then on the loop completes it, like any other future.
 """
 
 import contextvars
 import functools
 import threading
-import weakref
 from collections.abc import Callable
 from concurrent.futures import Future, InvalidStateError
-from typing import Final, Self
+from typing import TYPE_CHECKING, Any, Final
 
 from ..produce.accumulator import BatchDelivery
-from ..produce.delivery import Delivery, place_of
+from ..produce.bulk import Span
 from ..record import RecordMetadata
-from .background_loop import BackgroundLoop
+from .background_loop import BackgroundLoop, log
 
 FUTURE_WAIT_S: Final = 1.0
 """How long the background loop waits for the lock of a future."""
 FUTURE_RETRY_S: Final = 0.05
 
+_STATE_NAMES: Final = frozenset(vars(Future[None]()))
+
 
 class RecordFuture(Future[RecordMetadata]):
-    """The result of a delivery, for which any thread can wait."""
+    """The result of a delivery, for which any thread can wait.
 
-    def __init__(
-        self, background: BackgroundLoop, log_error: Callable[[BaseException], None] | None
-    ) -> None:
-        super().__init__()
+    The caller sets a flag and then reads `batch`; the loop sets `batch` and then reads the flags.
+    So at least one of them calls `tell_batch`, which may run twice.
+    """
+
+    batch: BatchDelivery | None = None
+    """The batch to which the loop has appended the record."""
+    index = 0
+    refusal: BaseException | None = None
+    """Why the loop has not accepted the record after it was posted."""
+    is_quiet = False
+    """Whether the record's error is not logged."""
+    is_seen = False
+    """Whether the program sees an error, so that `close` need not raise it."""
+    is_used = False
+
+    def __init__(self, background: BackgroundLoop) -> None:
         self._background = background
-        self._delivery: Delivery | None = None
-        self._place: tuple[BatchDelivery, int] | None = None
-        """Until the record is written: its batch, and its index before any split."""
-        self._is_seen = log_error is None
-        """Whether the program sees an error, or need not, because it is of our own log line."""
-        self._log_error = log_error
-        self._context = contextvars.copy_context()
+        self.context = contextvars.copy_context()
         """The context variables of the sender, for callbacks and logging."""
-        self.set_running_or_notify_cancel()
 
-    def follow(self, delivery: Delivery) -> Self:
-        """In the loop: arrange to get the result of this delivery."""
-        batch, index = place_of(delivery)
-        self._delivery, self._place = delivery, (batch, batch.first_index + index)
-        if self._is_seen:
-            self._note_seen()
-        if not isinstance(futures := batch.on_done, _BatchFutures):
-            futures = batch.on_done = _BatchFutures()
-            if batch.is_done:
-                futures(batch)
-        futures.add(batch.first_index + index, self)
-        if futures.log_error is None and self._log_error is not None:
-            futures.log_error = functools.partial(self._context.run, self._log_error)
-        return self
+    if not TYPE_CHECKING:  # They would accept any attribute.
+
+        def __getattr__(self, name: str) -> Any:
+            if name not in _STATE_NAMES:
+                raise AttributeError(f"a future has no attribute {name!r}")
+            self._use()
+            return vars(self)[name]
+
+    def _use(self) -> None:
+        """Take over the state of a plain future; threads that do this at once get the same."""
+        plain = Future[RecordMetadata]()
+        plain.set_running_or_notify_cancel()
+        if (outcome := self._outcome()) is not None:
+            _set_outcome(plain, *outcome)
+        fields = vars(self)
+        state: dict[str, Any] = fields.setdefault("_initial", vars(plain))
+        for name in _STATE_NAMES - {"_condition"}:
+            fields.setdefault(name, state[name])
+        self.is_used = True
+        if outcome is None or state is not vars(plain):
+            self.tell_batch()
+        # Each use begins with the lock. As it comes last, all this is repeated after Ctrl-C.
+        fields["_condition"] = state["_condition"]
+
+    def _outcome(self) -> tuple[BatchDelivery, int] | None:
+        """Return the record's batch and its index there, if that batch is finished."""
+        if self.batch is None:
+            return None
+        place = self.batch.locate(self.index)
+        return place if place[0].is_done else None
+
+    def tell_batch(self) -> None:
+        """Let the batch know that its result is needed, and that the program sees an error."""
+        if (batch := self.batch) is None:
+            return
+        if self.is_seen:
+            batch.seen.add(self.index)
+        if self.is_used and isinstance(waiting := batch.on_done, _Waiting):
+            waiting.futures[self.index] = self
+            if (outcome := self._outcome()) is not None:  # The loop may have missed this future.
+                batch.loop.call_soon_threadsafe(waiting.complete, outcome[0])
+
+    def done(self) -> bool:
+        """Return whether the record was written or has failed."""
+        return super().done() if self.is_used else self._outcome() is not None
 
     def add_done_callback(self, fn: Callable[[Future[RecordMetadata]], object]) -> None:
         """Call `fn` in the thread for callbacks, or at once if the record has its result."""
 
         def call(_: object) -> None:
-            self._background.kept_futures.discard(self)
             if self._background.is_current_thread:
                 self._background.callbacks.add(functools.partial(fn, self))
             else:
                 fn(self)
 
         self._note_seen()
-        self._background.kept_futures.add(self)
         super().add_done_callback(call)
 
     def result(self, timeout: float | None = None) -> RecordMetadata:
         """Wait for the record's position; raises its error."""
+        if not self.is_used and (outcome := self._outcome()) and outcome[0].error is None:
+            return outcome[0].metadata(outcome[1])
         self._begin_wait(timeout)
         return super().result(timeout)
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
         """Wait for the record's error, or None."""
+        if not self.is_used and (outcome := self._outcome()):
+            return outcome[0].error_of(outcome[1])
         self._begin_wait(timeout)
         return super().exception(timeout)
 
     def _note_seen(self) -> None:
-        """Keep `close` from raising the record's error; `follow` repeats this if it comes later."""
-        self._is_seen = True
-        if (place := self._place) is not None:
-            place[0].seen.add(place[1])
+        self.is_seen = True
+        if self.batch is not None:
+            self.batch.seen.add(self.index)
 
     def _begin_wait(self, timeout: float | None) -> None:
         if timeout != 0 or self.done():
@@ -97,11 +137,8 @@ class RecordFuture(Future[RecordMetadata]):
 
     def _note_wait(self) -> None:
         """In the loop, which has appended a posted record by now."""
-        if self._delivery is not None:
-            # The garbage collector clears weak references before a `__del__` that may wait here.
-            self.follow(self._delivery)
-            batch, _ = place_of(self._delivery)
-            batch.note_wait()
+        if self.batch is not None:
+            self.batch.locate(self.index)[0].note_wait()
 
     def copy_result(self, batch: BatchDelivery, index: int) -> None:
         """Complete the future, or try again later if the program keeps a lock that this needs.
@@ -117,14 +154,9 @@ class RecordFuture(Future[RecordMetadata]):
             return
         try:
             locked.discard(self)
-            self._delivery = None
-            if batch.error is None:
-                self._place = None
-                self._context.run(self.set_result, batch.metadata(index))
-            else:
-                self._context.run(self.set_exception, batch.error)
+            self.context.copy().run(_set_outcome, self, batch, index)
         except InvalidStateError:
-            pass  # The program has completed it; the rest of the batch still needs its results.
+            pass  # It is complete already; the rest of the batch still needs its results.
         finally:
             self._condition.release()
 
@@ -141,30 +173,59 @@ class RecordFuture(Future[RecordMetadata]):
         return True
 
 
-class _BatchFutures:
-    """The futures of one batch that are still in use; after a split, those of all its parts."""
+def _set_outcome(future: Future[RecordMetadata], batch: BatchDelivery, index: int) -> None:
+    if batch.error is None:
+        future.set_result(batch.metadata(index))
+    else:
+        future.set_exception(batch.error)
 
-    __slots__ = ("_futures", "log_error")
+
+class FutureTracker:
+    """Connects the futures of a producer to their batches, and logs the errors of these."""
 
     def __init__(self) -> None:
-        self._futures: dict[int, weakref.ref[RecordFuture]] = {}
-        self.log_error: Callable[[BaseException], None] | None = None
+        self._logged: BaseException | None = None
 
-    def add(self, index: int, future: RecordFuture) -> None:
-        # A WeakValueDictionary would run Python code when a future is freed, and lose a Ctrl-C that
-        # comes then. The dead reference becomes the default of `pop`.
-        self._futures[index] = weakref.ref(future, functools.partial(self._futures.pop, index))
+    def follow(self, span: Span) -> None:
+        """In the loop: give the futures that are the tags of these records their places."""
+        batch = span.batch
+        if not isinstance(waiting := batch.on_done, _Waiting):
+            waiting = batch.on_done = _Waiting()
+        for index, future in span.tags():
+            future.index = index
+            future.batch = batch
+            if future.is_seen or future.is_used:
+                future.tell_batch()
+        if waiting.log_error is None:
+            futures = (future for _, future in span.tags() if not future.is_quiet)
+            if (first := next(futures, None)) is not None:
+                waiting.log_error = functools.partial(first.context.run, self._log)
+
+    def _log(self, error: BaseException) -> None:
+        """Log an error only once, even if it has ended several batches."""
+        if error is not self._logged:
+            self._logged = error
+            log.warning("records were not delivered: %s", error)
+
+
+class _Waiting:
+    """The futures of one batch that are in use; after a split, those of all its parts."""
+
+    __slots__ = ("futures", "log_error")
+
+    def __init__(self) -> None:
+        self.futures: dict[int, RecordFuture] = {}
+        self.log_error: Callable[[BaseException], None] | None = None
 
     def __call__(self, batch: BatchDelivery) -> None:
         """Complete the futures of a finished batch, after the sender's current step."""
-        batch.loop.call_soon(self._complete, batch)
+        batch.loop.call_soon(self.complete, batch)
 
-    def _complete(self, batch: BatchDelivery) -> None:
-        batch.on_done = None  # `send_many` may yet add futures, which then need another call.
-        batch.is_logged = True
-        if batch.error is not None and self.log_error is not None:
+    def complete(self, batch: BatchDelivery) -> None:
+        """Log the batch's error, and complete its futures in the order of their records."""
+        if batch.error is not None and self.log_error is not None and not batch.is_logged:
             self.log_error(batch.error)
-        for index in range(len(batch.timestamps)):
-            reference = self._futures.pop(batch.first_index + index, None)
-            if reference is not None and (future := reference()) is not None:
-                future.copy_result(batch, index)
+        batch.is_logged = True
+        for index in sorted(self.futures.copy()):
+            if 0 <= index - batch.first_index < len(batch.timestamps):
+                self.futures.pop(index).copy_result(batch, index - batch.first_index)

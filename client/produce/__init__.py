@@ -3,6 +3,7 @@
 buffers       converts keys, values and headers to bytes
 partitioner   chooses the partition of a record that names none
 accumulator   collects records in batches
+bulk          appends many records at once
 linger        decides when a batch is sent early, because a lone caller waits for it
 sender        sends batches to partition leaders, and retries them
 size_limits   tells a batch that is too large from an outage

@@ -81,7 +81,7 @@ from typing import Any, Final
 from ...protocol.batch import MAX_SEQUENCE, BatchHeader, read_header, write_header
 from ...protocol.errors import KafkaError
 from ...protocol.primitives import NO_EPOCH
-from ...protocol.records import BatchBuilder, RecordHeader, iterate
+from ...protocol.records import PLACE_BYTES, BatchBuilder, RecordHeader, iterate
 from ...protocol.topic_partition import TopicPartition
 from ..record import RecordMetadata
 
@@ -276,6 +276,8 @@ class Accumulator:
         """Passed on to the deliveries."""
         self.buffered_bytes = 0
         self._queues: dict[tuple[str, int], _Queue] = {}
+        self._filled: dict[tuple[str, int], _Queue] = {}
+        """The queues that have batches; idle partitions must not slow down the others."""
         self._producer_id = -1
         self._producer_epoch = -1
         self._needs_new_id = settings.is_idempotent
@@ -289,15 +291,13 @@ class Accumulator:
         value: bytes | None,
         headers: Sequence[RecordHeader],
         now_ms: Callable[[], int],
-        has_room: bool = False,
     ) -> tuple[int, ProducerBatch | None]:
         """Append a record; return the result and its batch.
 
         The result is ADDED, BATCH_OPENED or BATCH_FULL; or NO_ROOM or TOO_LARGE, without a batch.
         Small batches with the bytes of a full one also count as BATCH_FULL (KIP-794).
         Raises TypeError for a key, value or headers of the wrong type, and OverflowError for a
-        timestamp of more than 64 bits; nothing is appended then. With `has_room`, the caller has
-        checked the memory, and the result is never NO_ROOM.
+        timestamp of more than 64 bits; nothing is appended then.
 
         This runs for every record: it calls few functions, and reads the clock only to open a
         batch.
@@ -308,28 +308,15 @@ class Accumulator:
         settings = self.settings
         if room > settings.max_record_bytes:
             return TOO_LARGE, None
-        if self.buffered_bytes + room > settings.buffer_memory_bytes and (
-            self.buffered_bytes and not has_room
-        ):
-            self.close_open()
+        if self.buffered_bytes + room > settings.buffer_memory_bytes and not self.has_room(room):
             return NO_ROOM, None
-        queue = self._queues.get((topic, partition))
-        if queue is None:
-            queue = self._queues[topic, partition] = _Queue(
-                settings.batch_size_bytes, self._producer_epoch
-            )
-        result = ADDED
-        batches = queue.batches
-        if not batches or (batch := batches[-1]).state is not OPEN:
-            batch = self._open(queue, topic, partition, now_ms())
-            result = BATCH_OPENED
-            if queue.small_bytes >= settings.batch_size_bytes:
-                queue.small_bytes = 0
-                result = BATCH_FULL
-        elif batch.size_bytes + room > queue.batch_size_bytes:
-            batch.state = WAITING
-            batch = self._open(queue, topic, partition, now_ms())
-            result = BATCH_FULL
+        result, queue = ADDED, self._filled.get((topic, partition))
+        if (
+            queue is None
+            or (batch := queue.batches[-1]).state is not OPEN
+            or batch.size_bytes + room > queue.batch_size_bytes
+        ):
+            result, batch, queue = self._batch_for(topic, partition, room, now_ms)
         timestamps = batch.delivery.timestamps
         try:
             timestamps.append(timestamp)
@@ -337,7 +324,7 @@ class Accumulator:
         except BaseException:
             del timestamps[batch.record_count :]
             if not timestamps:
-                batches.pop()
+                self._remove(batch)
             raise
         self.buffered_bytes += size_bytes - batch.size_bytes
         batch.size_bytes = size_bytes
@@ -345,6 +332,56 @@ class Accumulator:
             batch.state = WAITING
             result = BATCH_FULL
         return result, batch
+
+    def has_room(self, size_bytes: int) -> bool:
+        """Return whether so many bytes may be added; if not, stop lingering to free memory."""
+        if self.buffered_bytes and (
+            self.buffered_bytes + size_bytes > self.settings.buffer_memory_bytes
+        ):
+            self.close_open()
+            return False
+        return True
+
+    def extend(
+        self,
+        topic: str,
+        partition: int,
+        records: Sequence[Sequence[Any]],
+        now_ms: Callable[[], int],
+    ) -> tuple[int, ProducerBatch, int]:
+        """Append as many records as fit into one batch; return the result, the batch and how many.
+
+        The records are as for `BatchBuilder.extend`. The caller has checked sizes and memory.
+        """
+        room = len(records[0][1]) + PLACE_BYTES
+        result, batch, queue = self._batch_for(topic, partition, room, now_ms)
+        count = batch.builder.extend(records, queue.batch_size_bytes)
+        batch.delivery.timestamps.extend([record[0] for record in records[:count]])
+        self.buffered_bytes += batch.builder.size_bytes - batch.size_bytes
+        batch.size_bytes = batch.builder.size_bytes
+        if count < len(records) or batch.size_bytes >= queue.batch_size_bytes:
+            batch.state, result = WAITING, BATCH_FULL
+        return result, batch, count
+
+    def _batch_for(
+        self, topic: str, partition: int, room: int, now_ms: Callable[[], int]
+    ) -> tuple[int, ProducerBatch, _Queue]:
+        """Return an open batch with so much room, or a new one, with the result of appending."""
+        queue = self._queues.get((topic, partition))
+        if queue is None:
+            queue = _Queue(self.settings.batch_size_bytes, self._producer_epoch)
+            self._queues[topic, partition] = queue
+        if queue.batches and (batch := queue.batches[-1]).state is OPEN:
+            if batch.size_bytes + room <= queue.batch_size_bytes:
+                return ADDED, batch, queue
+            opened = self._open(queue, topic, partition, now_ms())
+            batch.state = WAITING
+            return BATCH_FULL, opened, queue
+        opened = self._open(queue, topic, partition, now_ms())
+        if queue.small_bytes < self.settings.batch_size_bytes:
+            return BATCH_OPENED, opened, queue
+        queue.small_bytes = 0
+        return BATCH_FULL, opened, queue
 
     def close_open(self, created_before_ms: int = NEVER_MS) -> None:
         """Make the open batches that were created before this time ready; by default, all."""
@@ -354,14 +391,14 @@ class Accumulator:
 
     def batches(self) -> Iterable[ProducerBatch]:
         """Return every batch without an outcome."""
-        return (batch for queue in self._queues.values() for batch in queue.batches)
+        return (batch for queue in self._filled.values() for batch in queue.batches)
 
     def ready(self, now_ms: int) -> list[TopicPartition]:
         """Return the partitions that have a batch to take."""
         return [
             TopicPartition(*name)
-            for name, queue in self._queues.items()
-            if queue.batches and self._ready_at_ms(queue) <= now_ms
+            for name, queue in self._filled.items()
+            if self._ready_at_ms(queue) <= now_ms
         ]
 
     def next_ms(self, now_ms: int) -> int | None:
@@ -467,6 +504,7 @@ class Accumulator:
             part.delivery, part.is_in_doubt = delivery, batch.is_in_doubt
             self.buffered_bytes += part.size_bytes
             queue.batches.insert(place + number, part)
+        self._filled[batch.topic, batch.partition] = queue
 
     def _parts_of(self, batch: ProducerBatch, max_bytes: int) -> list[ProducerBatch]:
         """Return waiting batches with the same records, each up to this size or with one record."""
@@ -569,7 +607,7 @@ class Accumulator:
             queue.begin_epoch(producer_epoch)
 
     def _filled_queues(self) -> list[_Queue]:
-        return [queue for queue in self._queues.values() if queue.batches]
+        return list(self._filled.values())
 
     def _open(self, queue: _Queue, topic: str, partition: int, now_ms: int) -> ProducerBatch:
         settings = self.settings
@@ -584,6 +622,7 @@ class Accumulator:
         )
         batch.delivery.loop, batch.delivery.on_wait = self._loop, self.on_wait
         queue.batches.append(batch)
+        self._filled[topic, partition] = queue
         return batch
 
     def _ready_at_ms(self, queue: _Queue) -> int:
@@ -613,7 +652,10 @@ class Accumulator:
         return not oldest.has_number or ordinal - oldest.ordinal < window
 
     def _remove(self, batch: ProducerBatch) -> None:
-        self._queues[batch.topic, batch.partition].batches.remove(batch)
+        batches = self._queues[batch.topic, batch.partition].batches
+        batches.remove(batch)
+        if not batches:
+            del self._filled[batch.topic, batch.partition]
         self.buffered_bytes -= batch.size_bytes
 
 
@@ -759,10 +801,10 @@ class BatchDelivery:
 
     def split(self, counts: Sequence[int]) -> "tuple[BatchDelivery, ...]":
         """Split this delivery like its batch; the n-th returned part has `counts[n]` records."""
-        self.parts = tuple(BatchDelivery(self.topic, self.partition) for _ in counts)
+        parts = tuple(BatchDelivery(self.topic, self.partition) for _ in counts)
         self.part_ends = tuple(accumulate(counts))
         begin = 0
-        for part, end in zip(self.parts, self.part_ends, strict=True):
+        for part, end in zip(parts, self.part_ends, strict=True):
             part.loop, part.on_done, part.seen = self.loop, self.on_done, self.seen
             part.first_index = self.first_index + begin
             part.timestamps = self.timestamps[begin:end]
@@ -770,6 +812,7 @@ class BatchDelivery:
                 each - begin for each in self.cancelled if begin <= each < end
             )
             begin = end
+        self.parts = parts  # Only now, because another thread may call `locate`.
         for index, waiting in self.waiting.items():
             part, part_index = self.locate(index)
             part.waiting[part_index] = waiting

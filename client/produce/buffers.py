@@ -49,5 +49,7 @@ def value_as_bytes(value: Any) -> bytes | None:
 
 def header_pairs(headers: Mapping[str, Any] | Sequence[RecordHeader]) -> Sequence[RecordHeader]:
     """Return a copy of the headers as (name, value) pairs; raises the errors of `as_bytes`."""
-    pairs = headers.items() if isinstance(headers, Mapping) else headers
-    return [(name, as_bytes(value)) for name, value in pairs]
+    pairs: Any = headers
+    if type(headers) is not list and isinstance(headers, Mapping):  # The first check is faster.
+        pairs = headers.items()
+    return [(name, value if type(value) is bytes else as_bytes(value)) for name, value in pairs]

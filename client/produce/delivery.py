@@ -129,8 +129,3 @@ class Delivery:
         """
         if self._batch.parts:
             self._batch, self._index = self._batch.locate(self._index)
-
-
-def place_of(delivery: Delivery) -> tuple[BatchDelivery, int]:
-    """Return the delivery of the batch that has the record now, and the record's index in it."""
-    return delivery._batch.locate(delivery._index)  # pyright: ignore[reportPrivateUsage]

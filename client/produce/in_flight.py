@@ -3,14 +3,18 @@
     add -> [delivery, delivery, delivery] -> count_answered -> acknowledged_count, failed_count
 
 Deliveries are counted in the order of `add`, so the n-th one counted is the n-th record sent,
-unless `count_out_of_order` is used. A caller that calls `settle` with a limit bounds the memory.
+unless `add_span` or `count_out_of_order` is used. `settle` with a limit bounds the memory.
 """
 
 import asyncio
 import contextlib
 from collections import deque
+from itertools import count, repeat
+from typing import NamedTuple
 
 from ..errors import KafkaError
+from .accumulator import BatchDelivery
+from .bulk import Span
 from .delivery import Delivery
 
 
@@ -22,16 +26,25 @@ class InFlight:
         self.failed_count = 0
         self.first_error: BaseException | None = None
         self.last_error: BaseException | None = None
-        self._deliveries: deque[Delivery] = deque()
+        self._entries: deque[Delivery | _Records] = deque()
+        self._count = 0
+        """The number of records in these entries."""
 
     @property
     def unanswered_count(self) -> int:
         """The number of records without a response at this moment."""
-        return sum(1 for each in self._deliveries if not each.done())
+        return sum(_count_of(each) for each in self._entries if not each.done())
 
     def add(self, delivery: Delivery) -> None:
         """Add the delivery of a record that was sent."""
-        self._deliveries.append(delivery)
+        self._entries.append(delivery)
+        self._count += 1
+
+    def add_span(self, span: Span) -> None:
+        """Add the records that `send_records` has appended to one batch."""
+        indexes = range(span.first_index, span.first_index + len(span.records))
+        self._entries.append(_Records(span.batch, indexes))
+        self._count += len(indexes)
 
     def fail(self, error: BaseException) -> None:
         """Count a record that could not be written."""
@@ -41,24 +54,51 @@ class InFlight:
 
     def count_answered(self) -> None:
         """Count the oldest records, up to the first without a response."""
-        deliveries = self._deliveries
-        while deliveries and deliveries[0].done():
-            error = deliveries.popleft().exception()
-            if error is None:
-                self.acknowledged_count += 1
+        entries = self._entries
+        while entries and entries[0].done():
+            entry = entries.popleft()
+            if isinstance(entry, Delivery):
+                self._count -= 1
+                if (error := entry.exception()) is None:
+                    self.acknowledged_count += 1
+                else:
+                    self.fail(error)
+            elif entry.batch.parts or entry.batch.error is not None:
+                entries.extendleft(Delivery(entry.batch, each) for each in reversed(entry.indexes))
             else:
-                self.fail(error)
+                self._count -= len(entry.indexes)
+                self.acknowledged_count += len(entry.indexes)
 
     def count_out_of_order(self) -> None:
         """Count all records that have a response, also those behind one that still waits."""
-        self._deliveries = deque(sorted(self._deliveries, key=Delivery.done, reverse=True))
+        self._entries = deque(sorted(self._entries, key=lambda each: not each.done()))
         self.count_answered()
 
     async def settle(self, limit: int) -> None:
         """Wait until at most `limit` records are without a response, and count the others."""
         self.count_answered()
-        while len(self._deliveries) > limit:
+        while self._count > limit:
+            oldest = self._entries[0]
             # Not `await delivery`: Ctrl-C would cancel the record, not only the wait.
             with contextlib.suppress(KafkaError):
-                await asyncio.shield(self._deliveries[0])
+                await asyncio.shield(oldest if isinstance(oldest, Delivery) else oldest.pending())
             self.count_answered()
+
+
+class _Records(NamedTuple):
+    """Records of one batch. Only if it fails or is split do they need a delivery each."""
+
+    batch: BatchDelivery
+    indexes: range
+
+    def done(self) -> bool:
+        return not self.batch.open_count
+
+    def pending(self) -> Delivery:
+        """Return a delivery of the batch that is not done yet."""
+        deliveries = map(Delivery, repeat(self.batch), count())
+        return next(each for each in deliveries if not each.done())
+
+
+def _count_of(entry: Delivery | _Records) -> int:
+    return 1 if isinstance(entry, Delivery) else len(entry.indexes)

@@ -36,6 +36,9 @@ _WORD: Final = Struct("<I")  # four bytes of the key, little-endian
 class Partitioner(ABC):
     """Chooses partitions; may keep state for each topic."""
 
+    is_sticky = False
+    """Whether the partition of a record without a key depends on how full the batches are."""
+
     @abstractmethod
     def partition(self, topic: str, key: bytes | None, count: int, available: Sequence[int]) -> int:
         """Return a partition below `count`; `available` are those with a leader, perhaps none."""
@@ -63,6 +66,8 @@ def murmur2(key: bytes) -> int:
 
 class Murmur2Partitioner(Partitioner):
     """Chooses by the key's murmur2 hash, else sticky, as Java clients do by default."""
+
+    is_sticky = True
 
     def __init__(self, random: "Random") -> None:
         """`random` chooses the partition of a record without a key."""

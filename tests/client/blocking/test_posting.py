@@ -7,6 +7,7 @@ import os
 import random
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -16,11 +17,12 @@ import pytest
 from minikafka import KafkaError
 from minikafka.client.blocking import posting
 from minikafka.client.blocking.background_loop import background_loop
+from minikafka.client.blocking.record_future import RecordFuture
 from minikafka.client.errors import ClientNotRunning, KafkaTimeout
 from minikafka.client.produce.partitioner import murmur2
 from minikafka.protocol.errors import ErrorCode, MessageTooLarge
-from minikafka.protocol.records import iterate
-from minikafka.serializers import json_serializer, pure
+from minikafka.protocol.records import encode_content, iterate
+from minikafka.serializers import json_serializer
 from minikafka.sync import Producer
 
 from ...support.certificates import authority_pem, server_context
@@ -79,6 +81,12 @@ def values_of(broker: ScriptedBroker) -> list[bytes]:
     return [record.value for record in records_of(broker)]
 
 
+def can_post(producer: Producer) -> bool:
+    """Return whether a small record could be posted."""
+    content, future = encode_content(None, b"v", ()), RecordFuture(producer.background)
+    return producer.asyncio_client.mailbox.post((0, content, "t", 0, future))
+
+
 def test_send_returns_without_the_loop_and_keeps_the_record_as_it_was(leader):
     now_s, headers = [1.0], {"a": bytearray(b"1"), "b": None}
     with producer_of(leader, wall_clock=lambda: now_s[0]) as producer, paused_loop():
@@ -95,7 +103,7 @@ def test_send_returns_without_the_loop_and_keeps_the_record_as_it_was(leader):
     ]
 
 
-def test_send_with_pure_serializers_needs_no_loop_and_raises_their_errors(leader):
+def test_send_with_serializers_needs_no_loop_and_raises_their_errors(leader):
     options, value = {"key_serializer": str.encode, "value_serializer": json_serializer}, [1]
     with producer_of(leader, **options) as producer, paused_loop():
         producer.send("t", value, "k")
@@ -106,36 +114,90 @@ def test_send_with_pure_serializers_needs_no_loop_and_raises_their_errors(leader
     assert [(each.key, each.value) for each in records_of(leader)] == [(b"k", b"[1]"), (None, None)]
 
 
-@pytest.mark.parametrize("is_marked", [False, True])
-def test_a_value_is_serialized_once_and_outside_the_loop_only_if_that_is_pure(leader, is_marked):
-    in_loop, large = [], posting.MAX_POSTED_RECORD_BYTES
+def test_each_function_runs_once_for_a_record_and_in_the_callers_thread(shared_broker):
+    calls = []
 
-    def zeros(count: int) -> bytes:
-        in_loop.append(background_loop().is_current_thread)
-        return bytes(count)
+    def noting(result):
+        return lambda value, *_: calls.append((threading.current_thread(), value)) or result(value)
 
-    serializer = pure(zeros) if is_marked else zeros
-    with producer_of(leader, key_serializer=str.encode, value_serializer=serializer) as producer:
-        producer.send("t", 1, "k")
-        producer.send("t", large, "k")
-        producer.send_many("t", [2], "k")
-        producer.send_later("t", 3, "k", delay_s=0)
-    assert list(map(len, values_of(leader))) == [1, large, 2, 3]
-    assert in_loop == [not is_marked, not is_marked, True, True]
+    functions = {
+        "key_serializer": noting(str.encode),
+        "value_serializer": noting(bytes),
+        "partitioner": noting(lambda _: 0),
+    }
+    large = posting.MAX_POSTED_BYTES
+    with Producer(bootstrap_servers=shared_broker.bootstrap_servers, **functions) as producer:
+        producer.send("functions", 1, "k")
+        producer.send("functions", large, "k")
+        producer.send_many("functions", [2], "k")
+        producer.send_later("functions", 3, "k", delay_s=0)
+        assert producer.send_later("functions", 4, "k", delay_s=60).result().topic != "functions"
+        assert producer.send_and_wait("functions", 5, "k").offset == 4
+    values = [each for size in (1, large, 2, 3, 4, 5) for each in ("k", size, b"k")]
+    assert calls == [(threading.current_thread(), each) for each in values]
 
 
-def test_a_key_serializer_that_is_not_pure_runs_in_the_loop(leader):
-    def place(_: object) -> bytes:
-        return b"loop" if background_loop().is_current_thread else b"caller"
+def test_a_serializer_with_state_runs_alone_and_its_records_keep_their_order(leader):
+    def number(_):
+        before = state[0]
+        time.sleep(0)  # Another thread may run now.
+        state[0] = before + 1
+        return b"%d" % before
 
-    with producer_of(leader, key_serializer=place) as producer:
-        producer.send("t", b"v", "k")
-    assert [each.key for each in records_of(leader)] == [b"loop"]
+    state = [0]
+    with producer_of(leader, value_serializer=number) as producer, ThreadPoolExecutor(4) as pool:
+        list(pool.map(partial(producer.send, "t"), range(400)))
+    assert list(map(int, values_of(leader))) == list(range(400))
+
+
+def test_a_serializer_can_send_and_flush(leader):
+    def serialize(value):
+        if value == b"outer":
+            producer.send("t", b"inner")
+            producer.flush()
+        return value
+
+    with producer_of(leader, value_serializer=serialize) as producer:
+        producer.send("t", b"outer")
+    assert values_of(leader) == [b"inner", b"outer"]
+
+
+def test_the_wait_for_the_serializer_of_another_thread_has_a_limit(leader):
+    began, may_end = threading.Event(), threading.Event()
+
+    def serialize(value):
+        began.set()
+        assert may_end.wait(DEADLINE_S)
+        return value
+
+    with producer_of(leader, value_serializer=serialize) as producer, ThreadPoolExecutor(1) as pool:
+        first = pool.submit(producer.send, "t", b"0")
+        assert began.wait(DEADLINE_S)
+        producer.asyncio_client._max_block_ms = 1
+        with pytest.raises(KafkaTimeout, match="another thread"):
+            producer.send("t", b"refused")
+        producer.flush()
+        may_end.set()
+        first.result()
+        producer.send("t", b"1")
+    assert values_of(leader) == [b"0", b"1"]
+
+
+def test_many_records_share_one_wake_up(leader):
+    with producer_of(leader) as producer:
+        mailbox, wake_ups = producer.asyncio_client.mailbox, []
+        take = mailbox.take
+        mailbox.take = lambda: (wake_ups.append(len(mailbox._records)), take())
+        with paused_loop():
+            futures = [producer.send("t", b"v") for _ in range(100)]
+        background_loop().run(asyncio.sleep(0))
+        assert wake_ups == [100]
+    assert [each.result().offset for each in futures] == list(range(50, 150))
 
 
 def test_the_clock_is_read_once_for_each_record(leader):
     with producer_of(leader, wall_clock=itertools.count(1).__next__) as producer:
-        for size_bytes in (1, posting.MAX_POSTED_RECORD_BYTES, 1):
+        for size_bytes in (1, posting.MAX_POSTED_BYTES, 1):
             producer.send("t", bytes(size_bytes))
     assert [each.timestamp for each in records_of(leader)] == [1000, 2000, 3000]
 
@@ -179,24 +241,13 @@ def test_each_thread_keeps_its_order(leader):
         assert numbers == list(range(2 * posting.MAX_POSTED))
 
 
-@pytest.mark.parametrize(
-    ("options", "record"),
-    [
-        ({}, {"value": bytearray(b"v")}),
-        ({}, {"key": bytearray(b"k")}),
-        ({}, {"headers": iter([("a", b"1")])}),
-        ({}, {"value": bytes(posting.MAX_POSTED_RECORD_BYTES)}),
-        ({"value_serializer": bytes}, {"value": b"v"}),
-        ({"partitioner": lambda *_: 0}, {"value": b"v"}),
-    ],
-)
-def test_send_waits_for_a_record_that_could_change_or_needs_the_programs_code(
-    leader, options, record
-):
-    with producer_of(leader, **options) as producer:
-        producer.asyncio_client._running.sender.append_posted = None  # fails a posted record
-        future = producer.send("t", **record)
-    assert future.result(DEADLINE_S).offset == 50
+def test_a_posted_record_does_not_change_with_its_buffers(leader):
+    data = bytearray(b"v")
+    with producer_of(leader) as producer, paused_loop():
+        producer.send("t", data, data, iter([("a", data)]))
+        data[0] = 0
+    (record,) = records_of(leader)
+    assert (record.key, record.value, list(record.headers)) == (b"v", b"v", [("a", b"v")])
 
 
 @pytest.mark.parametrize(
@@ -226,7 +277,7 @@ def test_send_itself_raises_for_an_invalid_record(leader, record, error):
 
 def test_a_record_for_an_unknown_partition_is_not_posted(leader):
     with producer_of(leader) as producer:
-        assert not producer.asyncio_client.post("t", b"v", None, None, 1, None, id)
+        assert producer.asyncio_client.mailbox.topic("t", 1) is None
 
 
 def test_a_full_buffer_stops_send_at_the_same_record_as_without_posting(leader):
@@ -247,28 +298,28 @@ def test_a_small_record_does_not_overtake_one_that_waits_for_memory(leader):
         producer.send("t", bytes(60_000))
         pool.submit(producer.send, "t", bytes(60_000))
         block_until(lambda: producer.asyncio_client._running.waiting)
-        is_posted = producer.asyncio_client.post("t", b"v", None, None, None, None, id)
+        is_posted = can_post(producer)
         with pytest.raises(KafkaTimeout):
             producer.close(timeout=0)
     assert not is_posted
 
 
 def test_only_a_limited_number_of_records_wait_for_the_loop(leader):
-    record = ("t", b"v", None, None, None, None)
     with producer_of(leader) as producer:
         with paused_loop():
             for _ in range(posting.MAX_POSTED):
-                producer.send(*record)
-            assert not producer.asyncio_client.post(*record, id)
+                producer.send("t", b"v")
+            assert not can_post(producer)
         producer.flush()
-        assert producer.asyncio_client.post(*record, id)
+        assert can_post(producer)
 
 
 def test_send_waits_for_a_loop_that_runs_only_while_its_callers_wait(leader, monkeypatch):
     with producer_of(leader) as producer:
         monkeypatch.setattr(producer.background, "is_green", True)
-        monkeypatch.setattr(producer.asyncio_client, "post", None)  # fails a posted record
+        producer.asyncio_client.mailbox._is_announced = True  # Only a wait lets the loop take it.
         future = producer.send("t", b"v")
+        assert future.batch is not None
     assert future.result().offset == 50
 
 
@@ -302,15 +353,47 @@ def test_a_posted_record_fails_like_a_buffered_one_if_the_producer_stops(leader,
         producer.send("t", b"3")
 
 
-def test_a_record_of_a_transaction_is_not_posted(shared_broker):
-    bootstrap = shared_broker.bootstrap_servers
-    with (
-        Producer(bootstrap_servers=bootstrap, transactional_id="posting") as producer,
-        producer.transaction(),
-    ):
-        producer.partitions_for("posted-transaction")
-        record = ("posted-transaction", b"v", None, None, None, None)
-        assert not producer.asyncio_client.post(*record, print)
+def test_a_record_is_in_the_transaction_or_raises_if_another_thread_commits(shared_broker):
+    def send_until_stopped():
+        for number in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
+            try:
+                accepted.append((b"%d" % number, producer.send("posted-commit", b"%d" % number)))
+            except KafkaError:
+                time.sleep(0)
+
+    accepted, stop = [], threading.Event()
+    options = {"bootstrap_servers": shared_broker.bootstrap_servers, "transactional_id": "posting"}
+    with Producer(**options) as producer, ThreadPoolExecutor(1) as pool:
+        with producer.transaction():
+            producer.partitions_for("posted-commit")
+            with paused_loop():
+                accepted.append((b"first", producer.send("posted-commit", b"first")))
+        sending = pool.submit(send_until_stopped)
+        try:
+            for _ in range(10):
+                with producer.transaction():
+                    block_until(lambda before=len(accepted): len(accepted) > before)  # noqa: B008
+        finally:
+            stop.set()
+        sending.result()
+    assert not any(future.exception(0) for _, future in accepted)
+    stored = [each.value for each in shared_broker.records("posted-commit")]
+    assert stored == [value for value, _ in accepted]
+
+
+def test_send_raises_if_the_transaction_ends_while_it_serializes(shared_broker):
+    def commit(value):
+        producer.commit_transaction()
+        return value
+
+    options = {"bootstrap_servers": shared_broker.bootstrap_servers, "transactional_id": "late"}
+    with Producer(**options, value_serializer=commit) as producer:
+        producer.begin_transaction()
+        with pytest.raises(KafkaError, match="transaction"):
+            producer.send("posted-late", b"v")
+        with producer.transaction():
+            producer.send("posted-late", None)
+    assert [each.value for each in shared_broker.records("posted-late")] == [None]
 
 
 @pytest.mark.parametrize("has_tls", [False, True], ids=["plaintext", "tls"])
@@ -333,9 +416,11 @@ def test_posted_records_are_sent_again_after_a_lost_response(monkeypatch, has_tl
 def interrupted_after(line_count: int) -> Iterator[None]:
     """Raise Interrupt in this thread when it has run so many lines of `send` and `post`."""
     lines = itertools.count()
+    steps = Producer.send, Producer._send, Producer._post, posting.Mailbox.post
+    codes = [each.__code__ for each in steps]
 
     def trace(frame, event, _):
-        if frame.f_code not in (Producer.send.__code__, posting.PostingProducer.post.__code__):
+        if frame.f_code not in codes:
             return None
         if event == "line" and next(lines) == line_count:
             raise Interrupt

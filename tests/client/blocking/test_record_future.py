@@ -1,5 +1,7 @@
 """A future takes no memory once it is dropped, and gets its result if it is still in use."""
 
+import asyncio
+import concurrent.futures
 import gc
 import tracemalloc
 import weakref
@@ -10,7 +12,7 @@ from minikafka import KafkaTimeout, NewTopic
 from minikafka.protocol.errors import MessageTooLarge
 from minikafka.sync import AdminClient, Producer
 
-from ...support.waiting import DEADLINE_S
+from ...support.waiting import DEADLINE_S, block_until
 
 
 @pytest.fixture
@@ -43,7 +45,7 @@ def test_a_dropped_future_is_kept_until_its_callback_has_run(producer):
     gc.collect()
     producer.flush()
     assert topics == ["futures"]
-    assert future() not in producer.background.kept_futures
+    block_until(lambda: gc.collect() >= 0 and future() is None)
 
 
 def test_the_error_of_dropped_futures_is_logged_once(producer, caplog):
@@ -91,3 +93,43 @@ def test_a_finalizer_in_a_reference_cycle_can_wait_for_its_future(producer):
     gc.collect()
     producer.flush()
     assert futures[0].result(DEADLINE_S).topic == "futures"
+
+
+def wait_with_asyncio(futures):
+    async def gather():
+        return await asyncio.gather(*map(asyncio.wrap_future, futures), return_exceptions=True)
+
+    asyncio.run(gather())
+
+
+WAITS = {
+    "wait": lambda futures: concurrent.futures.wait(futures, DEADLINE_S),
+    "as_completed": lambda futures: list(concurrent.futures.as_completed(futures, DEADLINE_S)),
+    "wrap_future": wait_with_asyncio,
+}
+
+
+@pytest.mark.parametrize("is_finished", [False, True])
+@pytest.mark.parametrize("name", WAITS)
+def test_the_standard_library_can_wait_for_futures(shared_broker, name, is_finished):
+    topic = f"futures-{name}-{is_finished}"
+    shared_broker.create_topic(topic, 1, configs={"max.message.bytes": "500"})
+    with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        futures = producer.send_many(topic, [b"0", bytes(1000), b"1"])
+        if is_finished:
+            producer.flush()
+        WAITS[name](futures)
+        first, large, last = futures
+        assert (first.result(0).offset, last.result(0).offset) == (0, 1)
+        assert isinstance(large.exception(0), MessageTooLarge)
+        assert not any(each.running() or each.cancelled() or each.cancel() for each in futures)
+
+
+def test_a_future_needs_no_lock_to_be_polled_or_to_give_a_finished_result(producer):
+    future = producer.send("futures", b"v")
+    assert not future.done()
+    producer.flush()
+    assert (future.done(), future.exception(), future.result().topic) == (True, None, "futures")
+    assert "_condition" not in vars(future)
+    assert "finished" in repr(future)
+    assert not hasattr(future, "other")

@@ -222,12 +222,12 @@ def test_every_view_has_a_blocking_version(view, face):
 
 
 def test_a_blocking_call_from_the_background_loop_is_an_error(shared_broker):
-    producer = Producer(
-        bootstrap_servers=shared_broker.bootstrap_servers,
-        value_serializer=lambda _: producer.flush(),
-    )
+    async def flush() -> None:
+        producer.flush()
+
+    producer = Producer(bootstrap_servers=shared_broker.bootstrap_servers)
     with producer, pytest.raises(RuntimeError, match="another thread"):
-        producer.send("sync-callback", b"v")
+        background_loop().run(flush())
 
 
 def test_callbacks_may_need_the_lock_of_a_sender_and_call_the_producer(shared_broker):
@@ -351,17 +351,11 @@ def test_a_logging_handler_can_send_the_warnings_of_its_producer(shared_broker, 
     assert (future.exception() is None) == (topic == "sync-log")
 
 
-def test_a_call_raises_while_a_serializer_blocks_the_loop(shared_broker, monkeypatch):
+def test_a_call_raises_while_the_loop_is_blocked(shared_broker, monkeypatch):
     lock = threading.Lock()
-
-    def serialize(value: bytes) -> bytes:
-        with lock:
-            return value
-
-    with Producer(
-        bootstrap_servers=shared_broker.bootstrap_servers, value_serializer=serialize
-    ) as producer:
+    with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
         with lock, monkeypatch.context() as patch:
+            background_loop().loop.call_soon_threadsafe(lock.acquire)
             patch.setattr("minikafka.client.blocking.background_loop.SIGNAL_CHECK_S", 0.01)
             patch.setattr("minikafka.client.blocking.background_loop.STALL_S", 0.1)
             with pytest.raises(KafkaTimeout):

@@ -21,7 +21,6 @@ from minikafka.client.produce.accumulator import (
     Accumulator,
     AccumulatorSettings,
     ProducerBatch,
-    record_bytes,
 )
 from minikafka.protocol.records import crc_matches, iterate, read_header
 from minikafka.protocol.topic_partition import TopicPartition
@@ -126,23 +125,6 @@ def test_a_full_buffer_has_no_room_until_a_batch_is_delivered():
     accumulator.acknowledge(batch)
     assert accumulator.buffered_bytes == 0
     assert add(accumulator, b"x" * 100) == BATCH_OPENED
-
-
-def test_a_full_buffer_takes_a_record_for_which_the_caller_has_found_room():
-    accumulator = make(buffer_memory_bytes=50)
-    add(accumulator, b"x" * 100)  # An empty buffer takes any record.
-    accumulator.append("t", 0, 1000, None, b"y", (), lambda: 0, has_room=True)
-    assert [values_of(batch) for batch in accumulator.batches()] == [[b"x" * 100, b"y"]]
-
-
-@pytest.mark.parametrize("headers", [[], [("n" * 100, b"h" * 500), ("empty", None)]])
-@pytest.mark.parametrize(("key", "value"), [(b"k" * 100, None), (None, b"v" * 100)], ids="kv")
-def test_the_size_limit_counts_key_value_and_headers(key, value, headers):
-    size_bytes = record_bytes(key, value, headers)
-    record = "t", 0, 1000, key, value, headers, lambda: 0
-    assert size_bytes > (700 if headers else 100)
-    assert make(max_record_bytes=size_bytes).append(*record)[0] != TOO_LARGE
-    assert make(max_record_bytes=size_bytes - 1).append(*record)[0] == TOO_LARGE
 
 
 def test_a_record_above_the_batch_size_has_its_own_batch():
