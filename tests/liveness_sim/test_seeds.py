@@ -18,6 +18,21 @@ def test_a_slow_cluster_keeps_working(seed):
     assert LivenessWorld(seed, draw(seed)).run() == []
 
 
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(28, id="a former leader doubles records, and sets consumers back"),
+        pytest.param(72, id="a former coordinator ends a transaction"),
+        pytest.param(128, id="a former leader refuses the first batch of a transaction"),
+        pytest.param(30, id="a vote on a full disk stops groups"),
+        pytest.param(92, id="a silent connection blocks a change of in-sync replicas"),
+        pytest.param(86, id="a client keeps asking a node that is cut off"),
+    ],
+)
+def test_a_seed_that_has_found_a_fault_passes(seed):
+    assert LivenessWorld(seed, draw(seed)).run() == []
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(2, 61, 2))
 def test_the_pauses_of_tolerated_faults_are_short(seed):
