@@ -4,6 +4,7 @@ node             starts and stops a node
 parts            creates its parts, and starts and stops them in order
 hooks            what the test kit changes in them
 node_process     runs a node as a process: signals and exit status
+late_imports     keeps file descriptors for the modules that this process imports on use
 ports            binds the node's addresses
 data_dir         its lock, identity and markers
 checkpointer     writes the checkpoints of all logs

@@ -15,9 +15,9 @@ from ...hosting.system.signals import STOP_SIGNALS, on_signal
 from ...hosting.system.sockets import new_node_loop, raise_descriptor_limit
 from ..config.broker import BrokerConfig
 from ..log.files import StorageError, StorageFailed
-from ..runtime.late_imports import LateImports
 from ..runtime.process import shorten_collections
 from ..runtime.tasks import log_exception
+from .late_imports import LateImports
 from .node import Node
 
 OnReady: TypeAlias = Callable[[Node], Iterable[str]]

@@ -1,7 +1,6 @@
 """What all parts of a node use of their process.
 
 process      clocks and memory
-late_imports keeps file descriptors for the modules that are imported on use
 events       the latest log lines, for `minikafka events` and the web UI
 refusal_log  log lines for refused requests
 tasks        starts background work, and reacts to its failure

@@ -13,7 +13,7 @@ import time
 from contextlib import suppress
 
 from ..log.spares import NO_DESCRIPTOR
-from .tasks import guarded
+from ..runtime.tasks import guarded
 
 SPARE_DESCRIPTORS = 4
 """An import needs one at a time, but a thread that flushes may take one too."""
