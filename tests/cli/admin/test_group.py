@@ -147,6 +147,8 @@ def test_the_lag_is_exact_while_producers_pause(
         assert headline.endswith(", coordinated by broker 1")
         assert header.split()[:3] == ["GROUP", "TOPIC", "PARTITION"]
         assert table[2].split()[2:6] == ["2", "-", "0", "-"]
+        total = sum(int(lag) for row in table[:2] if (lag := row.split()[5]) != "-")
+        assert table[3].startswith(f"total lag of paused: {total}, without ")
     (first, *_) = rows_of(on_broker("group", "describe", "paused", "-o", "json"))
     assert (first["state"], first["member_id"], first["lag"]) == ("Empty", None, 3)
 
