@@ -5,6 +5,7 @@ failure        exit statuses, and the exceptions for them
 command        the event loop, the connection and the options of client commands
 permissions    what each command needs, for the error of a missing permission
 majority       says why a command waits if most voters are down
+pairs          reads the option -c KEY=VALUE
 client_config  reads the settings for TLS and SASL from a properties file
 
 node/          runs nodes and clusters

@@ -18,7 +18,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final, Literal, TypedDict, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict, TypeVar
 
 import click
 from click.core import ParameterSource
@@ -26,7 +26,6 @@ from click.core import ParameterSource
 from ..client.admin import AdminClient
 from ..client.administration.permissions import is_denial
 from ..client.administration.remedy import Remedy, how_to_allow
-from ..client.blocking.background_loop import AsyncioClient
 from ..client.errors import (
     AuthenticationFailed,
     CannotConnect,
@@ -38,20 +37,22 @@ from ..client.lifecycle.threads import new_main_loop
 from ..client.network.reaching import reach_cluster
 from ..client.options.config import parse_servers
 from ..client.options.config_file import BOOTSTRAP_VARIABLE, DEFAULT_SERVERS, group_protocol_in
-from ..client.producer import Acks
 from ..hosting.system.signals import END_SIGNALS, on_signal, wake_for_signals
 from ..protocol.errors import ErrorCode
-from ..testing.forked_process import BrokerFailed
 from ..transport.connector import PLAINTEXT, Connector
 from .client_config import ClientConfig, client_config_option, config_of
 from .failure import Failure, NoBroker
 from .majority import MajorityWatch
 from .permissions import needed_by
 
+if TYPE_CHECKING:
+    from ..client.blocking.background_loop import AsyncioClient
+    from ..client.producer import Acks
+
 REQUEST_TIMEOUT_MS: Final = 10_000
 """Shorter than the client's default, because a person waits at a terminal."""
 SECURITY_HINT: Final = "; a command reads these settings from --client-config FILE"
-ACKS: Final[dict[str, Acks]] = {"all": "all", "1": 1, "0": 0}
+ACKS: Final[dict[str, "Acks"]] = {"all": "all", "1": 1, "0": 0}
 COMPRESSIONS: Final = ("none", "gzip", "snappy", "lz4", "zstd")
 
 
@@ -66,7 +67,7 @@ REMEDIES: Final = {
 
 
 T = TypeVar("T")
-C = TypeVar("C", bound=AsyncioClient)
+C = TypeVar("C", bound="AsyncioClient")
 Command = TypeVar("Command", bound=Callable[..., Any])
 
 
@@ -142,8 +143,6 @@ def run(work: Coroutine[Any, Any, T]) -> T:
         if cause and (remedy := _how_to_allow(cause) or majority.explain(cause, failure.message)):
             raise Failure(failure.message + remedy) from failure
         raise
-    except BrokerFailed as error:
-        raise Failure(str(error)) from error
 
 
 def run_until_terminated(work: Coroutine[Any, Any, T], *, ends_by_signal: bool = True) -> T:
@@ -178,9 +177,13 @@ def run_until_terminated(work: Coroutine[Any, Any, T], *, ends_by_signal: bool =
 
 @contextmanager
 def reporting_interruption() -> Generator[None]:
-    """Decorate an experiment, so that it says after Ctrl-C why its results are missing."""
+    """Decorate an experiment, so that it says why it ends without its results."""
+    from ..testing.forked_process import BrokerFailed  # Other commands start no brokers.
+
     try:
         yield
+    except BrokerFailed as error:
+        raise Failure(str(error)) from error
     except KeyboardInterrupt:
         name = click.get_current_context().command_path
         click.echo(f"\n{name} was interrupted before its end.", err=True)
@@ -297,7 +300,7 @@ def acks_option(command: Command) -> Command:
     )(command)
 
 
-def _parse_acks(context: click.Context, parameter: click.Parameter, value: str) -> Acks:
+def _parse_acks(context: click.Context, parameter: click.Parameter, value: str) -> "Acks":
     return ACKS[value]
 
 

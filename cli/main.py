@@ -10,6 +10,7 @@ Data goes to stdout, everything else to stderr. failure.py lists the exit status
 """
 
 import errno
+import gc
 import importlib
 import os
 import sys
@@ -84,6 +85,8 @@ FAMILIAR_COMMANDS: Final = {
 }
 """Commands that newcomers try, and the ones that they need."""
 COMPLETION_VARIABLE: Final = "_MINIKAFKA_COMPLETE"
+OBJECTS_PER_COLLECTION: Final = 100_000
+"""With Python's default, `consume` spends a quarter of its time in the garbage collector."""
 DISK_ERRORS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
 """Errors of a write to stdout when the disk is full or broken."""
 
@@ -185,8 +188,11 @@ def cli() -> None:
 
 def main(arguments: Sequence[str] | None = None, run_node: object = None) -> None:
     """Run the command line and exit with its status."""
-    if "worker" in (arguments or sys.argv[1:])[:1]:
+    name = next(iter(arguments or sys.argv[1:]), "")
+    if name == "worker":
         leave_first_process()
+    elif name in SECTIONS["Topics and records"]:
+        gc.set_threshold(OBJECTS_PER_COLLECTION)
     prepare_streams()
     sys.exit(run(arguments, run_node))
 

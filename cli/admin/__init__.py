@@ -2,6 +2,7 @@
 
 topic              manages topics
 topic_copy         copies topics and task queues to another cluster
+copy_output        runs such a copy, and shows what it does
 topic_reassign     moves partitions
 topic_records      deletes records
 broker_config      shows and changes the options of running brokers

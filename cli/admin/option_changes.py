@@ -9,7 +9,7 @@ import click
 from ...client.admin import AdminClient, ConfigChange, ConfigResource
 from ...client.administration.configs import AlterConfigOperation
 from ..failure import Failure
-from ..node.node_options import read_pairs
+from ..pairs import read_pairs
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -5,7 +5,6 @@ import sys
 from argparse import Namespace
 from collections.abc import Mapping
 from contextlib import suppress
-from functools import partial
 from typing import Final
 
 import click
@@ -91,6 +90,7 @@ def consume(options: Namespace) -> int:
 
 async def _consume(options: Namespace) -> None:
     config = options.bootstrap.config
+    properties = PROPERTIES | dict(options.properties)
     task = Task(
         topics=(options.topic,),
         group=options.group or (config and config.properties.get("group.id")) or None,
@@ -98,7 +98,7 @@ async def _consume(options: Namespace) -> None:
         max_records=options.max_messages if options.max_messages >= 0 else None,
         exit_at_end=False,
         isolation_level=options.isolation_level,
-        formatter=partial(format_record, PROPERTIES | dict(options.properties)),
+        formatter=lambda records: b"".join(format_record(properties, each) for each in records),
     )
     consumer = _ConsoleConsumer(
         options.topic,

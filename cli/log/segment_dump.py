@@ -19,7 +19,6 @@ import codecs
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
 from typing import Any, Final, NamedTuple, cast
 
 import msgpack
@@ -34,6 +33,7 @@ from ...protocol.markers import read_marker
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record, iterate
 from ..records.record_format import json_value
+from ..terminal.table import shown_time
 
 COLUMNS: Final = (
     ("position", 10),
@@ -49,7 +49,6 @@ OFFSET_COLUMNS: Final = (("at", 10), ("last_offset", 12), ("position", 0))
 TIME_COLUMNS: Final = (("at", 10), ("last_offset", 12), ("max_timestamp", 0))
 MAX_SHOWN_BYTES: Final = 120
 NOTHING: Final = "-"
-_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _CREDENTIAL_TYPE: Final = b"\xa4type\xb5UserCredentialChanged"
 """The first key and value in the msgpack map of a record with a credential."""
 _SECRET_FIELDS: Final = ("salt", "stored_key", "server_key")
@@ -421,17 +420,6 @@ def shown_field(name: str, value: Any) -> str:
     text = json.dumps(value)
     short = text if len(text) <= MAX_SHOWN_BYTES else f"{text[:MAX_SHOWN_BYTES]}..."
     return f"{name} {short}"
-
-
-def shown_time(timestamp_ms: int) -> str:
-    """Format ms since 1970 as ISO 8601 in UTC; an invalid time stays a number."""
-    if timestamp_ms == -1:
-        return NOTHING
-    try:
-        time = _EPOCH + timedelta(milliseconds=timestamp_ms)
-    except OverflowError:
-        return str(timestamp_ms)
-    return f"{time.replace(tzinfo=None).isoformat(timespec='milliseconds')}Z"
 
 
 def _plural(name: str, count: int) -> str:

@@ -33,6 +33,7 @@ from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
 from ...testing.cluster import Cluster
 from ...ui.process import UiProcess
 from ..failure import DONE, FAILED, Failure
+from ..pairs import read_pairs
 from ..terminal.table import counted
 from .local_cluster import (
     CLUSTER_DIR,
@@ -45,7 +46,7 @@ from .local_cluster import (
     last_node,
     ports_from,
 )
-from .node_options import build_config, read_pairs
+from .node_options import build_config
 from .registry_option import listen_for_registry, registry_option, reported
 from .secure_option import secure_option
 from .ui_option import client_properties_for_ui, listen_for_ui, ui_option

@@ -105,17 +105,6 @@ def read_environment(environment: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def read_pairs(pairs: Iterable[str]) -> dict[str, str]:
-    """Return the options in KEY=VALUE texts; raises click.BadParameter."""
-    options: dict[str, str] = {}
-    for pair in pairs:
-        name, equals, value = pair.partition("=")
-        if not equals or not name.strip():
-            raise click.BadParameter(f"-c takes KEY=VALUE, not {pair!r}")
-        options[name.strip()] = value.strip()
-    return options
-
-
 def read_file(path: str) -> dict[str, str]:
     """Return the options in a TOML file; raises click.UsageError if it cannot be read."""
     import tomllib  # Not at the top: most nodes start without a file.

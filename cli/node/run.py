@@ -42,7 +42,8 @@ from ...testing.faults import Redelivery
 from ...testing.notices import as_messages
 from ..client_config import VARIABLE
 from ..failure import Failure
-from .node_options import build_config, read_pairs
+from ..pairs import read_pairs
+from .node_options import build_config
 from .secure_option import secure_option
 
 FAULTS_VARIABLE: Final = "MINIKAFKA_FAULTS"

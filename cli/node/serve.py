@@ -20,7 +20,8 @@ from ...broker.config.broker import BrokerConfig
 from ...broker.config.options import ConfigError
 from ...hosting.log_format import formatter_of
 from ..failure import Failure
-from .node_options import build_config, read_pairs
+from ..pairs import read_pairs
+from .node_options import build_config
 from .registry_option import registry_option
 from .secure_option import refuse_to_open, secure_option
 from .ui_option import ui_option

@@ -31,8 +31,9 @@ from ...hosting.layout import MAX_VOTERS, membership, node_directory, voter_coun
 from ...hosting.system.terminal import shell_join
 from ...transport.addresses import format_address, is_loopback
 from ..failure import Failure
+from ..pairs import read_pairs
 from .local_cluster import FIRST_PORT, is_running, stored_voters
-from .node_options import build_config, read_pairs
+from .node_options import build_config
 
 NEW_CLUSTER: Final = (
     "For a new cluster on this machine, stop the running nodes, and use one terminal for each of "

@@ -3,17 +3,33 @@
 import time
 from contextlib import suppress
 from datetime import datetime
+from typing import cast
 
-from ...client.administration.start_position import StartPosition
-from .start_position import parse_start_position
+import click
+
+from ...client.administration.start_position import AtTime, StartPosition
+from .start_position import AGO, parse_start_position
 
 
 def read_position(text: str) -> StartPosition:
     """Parse the value of an option such as --from; raises ValueError with a sentence."""
-    position = parse_start_position(text)
+    position = parse_start_position(text, int(time.time() * 1000))
     if text.startswith("@") and not text[1:].isdecimal():
         _check_zone(datetime.fromisoformat(text[1:]))
     return position
+
+
+def read_time_ms(
+    context: click.Context, parameter: click.Parameter, value: str | None
+) -> int | None:
+    """Parse the value of an option that takes only a time, so that the @ is optional."""
+    if value is None:
+        return None
+    try:
+        text = value if AGO.fullmatch(value) else f"@{value.removeprefix('@')}"
+        return cast(AtTime, read_position(text)).time_ms
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from error
 
 
 def _check_zone(given: datetime) -> None:

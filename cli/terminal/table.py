@@ -17,6 +17,7 @@ import shutil
 import sys
 import textwrap
 from collections.abc import Iterable, Sequence
+from datetime import datetime, timedelta
 from itertools import zip_longest
 from typing import Any, Final, cast
 
@@ -120,3 +121,14 @@ def _cell(value: Any) -> str:
     if isinstance(value, (list, tuple)):
         return ",".join(map(str, cast(Sequence[Any], value))) or "-"
     return "-" if value is None else str(value)
+
+
+def shown_time(timestamp_ms: int) -> str:
+    """Format ms since 1970 as ISO 8601 in UTC; an invalid time stays a number."""
+    if timestamp_ms == -1:
+        return "-"
+    try:
+        time = datetime(1970, 1, 1) + timedelta(milliseconds=timestamp_ms)
+    except OverflowError:
+        return str(timestamp_ms)
+    return f"{time.isoformat(timespec='milliseconds')}Z"

@@ -1,7 +1,9 @@
-"""Running the coroutine of a command."""
+"""What a command imports, and how it runs its coroutine."""
 
 import asyncio
 import signal
+import subprocess
+import sys
 
 import pytest
 
@@ -33,3 +35,20 @@ def test_a_signal_cancels_the_work_and_a_second_one_does_not_stop_its_clean_up(
     with pytest.raises(KeyboardInterrupt):
         command.run_until_terminated(work(), ends_by_signal=False)
     assert events == ["cancelled", "cleaned up"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "unused"),
+    [
+        ("topic list", "copying broker client.producer client.consumer"),
+        ("group list", "broker client.producer client.consumer"),
+        ("produce", "copying broker client.consumer"),
+        ("consume", "copying broker client.producer"),
+    ],
+)
+def test_a_command_imports_only_what_it_uses(name: str, unused: str) -> None:
+    program = "import sys; from minikafka.cli import main; main.run(); print(*sys.modules)"
+    output = subprocess.check_output([sys.executable, "-c", program, *name.split(), "--help"])
+    packages = [*unused.split(), "testing", "cli.log", "client.blocking"]
+    assert not {f"minikafka.{each}" for each in packages} & set(output.decode().split())

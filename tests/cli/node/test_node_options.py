@@ -5,7 +5,8 @@ from pathlib import Path
 import click
 import pytest
 
-from minikafka.cli.node.node_options import build_config, read_environment, read_file, read_pairs
+from minikafka.cli.node.node_options import build_config, read_environment, read_file
+from minikafka.cli.pairs import read_pairs
 
 NAME = "log.segment.bytes"
 

@@ -14,7 +14,7 @@ from minikafka import Producer
 from minikafka.cli.records.record_format import (
     MAX_JSON_GROWTH,
     is_json_line,
-    json_line,
+    json_lines,
     parse_json_line,
 )
 from minikafka.client.record import ConsumerRecord, ProducerRecord
@@ -49,7 +49,7 @@ def backup(on_broker: Command, *topics: str) -> str:
 @settings(derandomize=True, max_examples=effort.scaled(100))
 @given(st.integers(0, 2**31 - 1), st.integers(-1, 2**63 - 1), DATA, DATA, HEADERS)
 def test_the_round_trip_is_exact(partition, timestamp, key, value, headers):
-    line = json_line(ConsumerRecord("t", partition, 7, timestamp, 0, key, value, headers, 0))
+    line = json_lines([ConsumerRecord("t", partition, 7, timestamp, 0, key, value, headers, 0)])
     assert parse_json_line(line) == ProducerRecord("t", value, key, headers, partition, timestamp)
     assert is_json_line(line)
     assert len(line.decode().splitlines()) == 1
@@ -57,7 +57,7 @@ def test_the_round_trip_is_exact(partition, timestamp, key, value, headers):
 
 def test_json_has_no_control_characters():
     assert (
-        json_line(RECORD._replace(value="\x1b\x7f\x9b\u2028배".encode()))
+        json_lines([RECORD._replace(value="\x1b\x7f\x9b\u2028배".encode())])
         .decode()[:-1]
         .isprintable()
     )
@@ -67,7 +67,7 @@ def test_json_has_no_control_characters():
 def test_the_line_limit_has_room_for_the_longest_json(fields):
     record = RECORD._replace(**fields)
     batch = build_batch([Record(0, 0, record.key, record.value, record.headers)])
-    assert len(json_line(record)) <= MAX_JSON_GROWTH * len(batch)
+    assert len(json_lines([record])) <= MAX_JSON_GROWTH * len(batch)
 
 
 @pytest.mark.parametrize(
@@ -126,7 +126,7 @@ def test_deleted_topics_are_restored(on_broker: Command, produce: Command, share
 
 
 def test_options_change_topic_partition_and_headers(on_broker: Command, produce: Command):
-    line = json_line(RECORD._replace(timestamp=-1, partition=5, headers=(("a", b"1"),))).decode()
+    line = json_lines([RECORD._replace(timestamp=-1, partition=5, headers=(("a", b"1"),))]).decode()
     assert produce(line, "renamed", *JSON, "--partition", "0", "--header", "b=2").status == 0
     assert json.loads(backup(on_broker, "renamed"))["headers"] == [["a", "1"], ["b", "2"]]
 
@@ -147,7 +147,7 @@ def test_wrong_usage(produce: Command, arguments: tuple[str, ...]):
 
 
 def test_a_backup_becomes_values_only_on_request(on_broker: Command, produce: Command):
-    line = json_line(RECORD).decode()
+    line = json_lines([RECORD]).decode()
     status, _, err = produce(f"\ufeff{line}", "envelopes")
     assert (status, err.count("--input-format json")) == (1, 1)
     for options in ("--input-format", "text"), ("--raw",):

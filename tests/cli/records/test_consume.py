@@ -10,6 +10,7 @@ import pytest
 
 from minikafka import ConsumerRecord, TopicPartition
 from minikafka.cli.records.consume import Membership, Task, write_records
+from minikafka.cli.records.record_format import parse_format
 
 from ...support.waiting import DEADLINE_S
 
@@ -40,7 +41,7 @@ def _task(**options: Any) -> Task:
     return Task(
         ("t",),
         isolation_level="read_uncommitted",
-        formatter=lambda record: record.value,
+        formatter=parse_format("%v"),
         **(values | options),
     )
 

@@ -9,10 +9,12 @@ import re
 import signal
 import subprocess
 import sys
+import time
 import uuid
 from collections.abc import Generator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -20,6 +22,7 @@ import pytest
 from minikafka import ConfigChange, ConfigResource, Consumer, sync
 from minikafka.cli.records.produce import _report_failures
 from minikafka.client.errors import KafkaTimeout
+from minikafka.client.finite_consumer import FiniteConsumer
 from minikafka.client.produce.in_flight import InFlight
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
@@ -455,3 +458,59 @@ def test_only_the_chosen_partitions_are_read(on_broker: Command, shared_broker: 
     assert on_broker(*read, "3")[:2] == (1, "")
     assert on_broker(*read, "0", "--group", "g")[:2] == (2, "")
     assert on_broker("consume", "never-chosen", "--partition", "0")[:2] == (1, "")
+
+
+def test_times_and_a_key_select_records(on_broker: Command, shared_broker: Broker) -> None:
+    shared_broker.create_topic("timed", partitions=2)
+    now_ms = int(time.time() * 1000)
+    with sync.Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        for minutes in (90, 50, 30, 5):
+            for partition, key in enumerate((b"alice", b"bob")):
+                time_ms = now_ms - minutes * 60_000
+                producer.send("timed", b"%s%d" % (key, minutes), key, None, partition, time_ms)
+
+    def values(options: str) -> list[str]:
+        status, out, err = on_broker("consume", "timed", *options.split())
+        assert (status, err) == (0, "")
+        return sorted(out.split())
+
+    assert values("--from -1h --until -10m --key alice") == ["alice30", "alice50"]
+    assert values(f"--until @{now_ms - 50 * 60_000}") == ["alice90", "bob90"]
+    assert values("--until 2000-01-01T00:00Z") == values("--key carol --exit-at-end") == []
+    assert values("--from -10m --until -0s") == ["alice5", "bob5"]
+    assert values("--from -10m --until 2999-01-01T00:00Z --exit-at-end") == ["alice5", "bob5"]
+    assert values("--key bob --max 2") == ["bob50", "bob90"]
+
+
+def test_until_follows_the_topic_up_to_a_later_time(on_broker, shared_broker, monkeypatch) -> None:
+    until_ms = int(time.time() + 600) * 1000
+    with sync.Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        for value, time_ms in (b"early", None), (b"late", until_ms), (b"behind", None):
+            producer.send("followed", value, timestamp_ms=time_ms)
+    answers = iter([False, False])  # The time comes after the first poll.
+    monkeypatch.setattr("minikafka.cli.records.consume._has_passed", lambda _: next(answers, True))
+    assert on_broker("consume", "followed", "--until", str(until_ms)) == (0, "early\n", "")
+
+
+@pytest.mark.parametrize(
+    ("options", "cause"),
+    [
+        ("--group g --until -1h", "not printed"),
+        ("--group g --share --key k", "not printed"),
+        ("--group g --from -1h", "reset-offsets"),
+        ("--from -1h --until -2h", "later than --from"),
+        ("--until end", "not a time"),
+    ],
+)
+def test_a_selection_that_cannot_work_is_refused(minikafka: Command, options, cause) -> None:
+    status, _, err = minikafka("consume", "t", *options.split())
+    assert (status, cause in err) == (2, True)
+
+
+@pytest.mark.parametrize("start", ["beginning", "-1", "-1h"])
+def test_exit_at_end_waits_for_no_long_poll(on_broker, shared_broker, monkeypatch, start) -> None:
+    """A wait for this long poll would exceed the time limit of the command's fixture."""
+    patient = partial(FiniteConsumer, fetch_max_wait_ms=600_000)
+    monkeypatch.setattr("minikafka.cli.records.consume.FiniteConsumer", patient)
+    shared_broker.produce(f"prompt{start}", b"one")
+    assert on_broker("consume", f"prompt{start}", "--from", start, "--exit-at-end").out == "one\n"
