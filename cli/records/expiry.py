@@ -4,8 +4,11 @@ Restored records keep their timestamps. A broker acknowledges them however old t
 next check of retention deletes them.
 """
 
+import json
 import math
 import time
+from collections.abc import Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final
 
@@ -25,27 +28,42 @@ KEEP_ALL: Final = ("-c", "retention.ms=-1")
 class Expiry:
     """Knows the retention of each topic, from its first record on."""
 
-    def __init__(self, bootstrap: Bootstrap) -> None:
-        """`bootstrap` is the cluster that gets the records."""
-        self._bootstrap = bootstrap
+    def __init__(self, bootstrap: Bootstrap, topic: str | None) -> None:
+        """`bootstrap` is the cluster that gets the records; `topic` replaces that of each line."""
+        self._bootstrap, self._topic = bootstrap, topic
         self._limits: dict[str, tuple[float, str]] = {}
         """For each topic: its retention in ms, and the end of the message for an older record."""
 
-    async def check(self, topic: str, timestamp_ms: int | None) -> None:
-        """Raise ValueError if a record with this timestamp has expired; -1 stands for none."""
-        if timestamp_ms is None or timestamp_ms < 0:
-            return
-        if topic not in self._limits:
-            servers, connector = self._bootstrap.servers, self._bootstrap.connector
-            async with Side(servers, connector, command.REQUEST_TIMEOUT_MS) as admin:
-                self._limits[topic] = await self._limit(admin, topic)
-        retention_ms, reason = self._limits[topic]
-        if timestamp_ms < time.time() * 1000 - retention_ms:
-            written = datetime.fromtimestamp(timestamp_ms // 1000, UTC).isoformat()
-            raise ValueError(
-                f"the record is from {written}, and {reason}. To write such records anyway, add "
-                "--allow-expired"
-            )
+    async def first_expired(self, lines: Sequence[bytes]) -> tuple[int, str] | None:
+        """Return the index of the first line of JSON with an expired record, and the message."""
+        now_ms = time.time() * 1000
+        for index, (topic, timestamp_ms) in enumerate(map(self._topic_and_time, lines)):
+            if timestamp_ms < 0:
+                continue
+            if topic not in self._limits:
+                servers, connector = self._bootstrap.servers, self._bootstrap.connector
+                async with Side(servers, connector, command.REQUEST_TIMEOUT_MS) as admin:
+                    self._limits[topic] = await self._limit(admin, topic)
+            retention_ms, reason = self._limits[topic]
+            if timestamp_ms < now_ms - retention_ms:
+                written = datetime.fromtimestamp(timestamp_ms // 1000, UTC).isoformat()
+                return index, (
+                    f"the record is from {written}, and {reason}. To write such records anyway, "
+                    "add --allow-expired"
+                )
+        return None
+
+    def _topic_and_time(self, line: bytes) -> tuple[str, int]:
+        """Read only these two fields. The time is -1 for none, and if the line is invalid."""
+        with suppress(ValueError, RecursionError):
+            match json.loads(line):
+                case {"timestamp": int(time_ms)} if self._topic:
+                    return self._topic, time_ms
+                case {"timestamp": int(time_ms), "topic": str(topic)} if topic:
+                    return topic, time_ms
+                case _:
+                    pass
+        return "", -1
 
     async def _limit(self, admin: Side, topic: str) -> tuple[float, str]:
         action = "alter"

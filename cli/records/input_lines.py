@@ -34,14 +34,14 @@ _CONTROL: Final = re.compile(rb"[\x00-\x08]")
 _LF_OR_BINARY: Final = re.compile(rb"[\n\x00-\x08]")
 
 
-async def byte_lines(
+async def line_batches(
     descriptor: int,
     *,
     is_raw: bool = False,
     allows_binary: bool = False,
     max_bytes: int = MAX_LINE_BYTES,
-) -> AsyncIterator[bytes]:
-    """Read lines from a file descriptor, without their line ends.
+) -> AsyncIterator[list[bytes]]:
+    """Yield the lines of each read from a file descriptor, without their line ends.
 
     Raises Failure for a line longer than `max_bytes`, for one that the terminal has cut, and for
     input that is binary or cannot be decoded.
@@ -53,16 +53,17 @@ async def byte_lines(
     async for chunk in chunks:
         rest += chunk
         if b"\n" in chunk:
-            *lines, rest = rest.split(b"\n")
-            for line in lines:
-                yield bytes(line if is_raw else line.removesuffix(b"\r"))
+            text = bytes(rest)
+            lines = (text if is_raw else text.replace(b"\r\n", b"\n")).split(b"\n")
+            rest = bytearray(lines.pop())
+            yield lines
         if len(rest) > max_bytes:
             raise Failure(
                 f"a line is longer than {max_bytes} bytes: the input needs a newline after "
                 "each record"
             )
     if rest:
-        yield bytes(rest)
+        yield [bytes(rest)]
 
 
 async def _with_newlines(

@@ -1,6 +1,6 @@
 """`minikafka produce`: writes each line of stdin or of a file as a record.
 
-    bytes -> lines -> records -> producer -> number of acknowledgements
+    bytes -> batches of lines -> records -> producer -> number of acknowledgements
 
 A line is text (a value, or a key and a value), or a whole record as `consume -o json` prints it.
 With a schema, the key or the value is JSON, and is written as a Schema Registry serializer would.
@@ -10,20 +10,28 @@ and the producer's buffer. Counts go to stderr; the exit status is 1 if a record
 """
 
 import asyncio
-import json
 import os
 import stat
 import sys
 from collections import Counter
-from collections.abc import AsyncIterator, Generator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Generator, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from itertools import repeat
+from operator import length_hint
 from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from ...client.produce.in_flight import InFlight
-from ...client.producer import MAX_REQUEST_BYTES, Acks, CompressionName, Producer
+from ...client.producer import (
+    MAX_REQUEST_BYTES,
+    Acks,
+    Arguments,
+    CompressionName,
+    Producer,
+    send_records,
+)
 from ...client.record import ProducerRecord
 from ...hosting.printable import printable
 from ...hosting.shell_command import shell_command
@@ -34,7 +42,7 @@ from ..command import Bootstrap, acks_option, compression_option
 from ..failure import Failure
 from ..terminal import completion
 from ..terminal.table import counted
-from .input_lines import FOR_BINARY_DATA, MAX_LINE_BYTES, byte_lines
+from .input_lines import FOR_BINARY_DATA, MAX_LINE_BYTES, line_batches
 from .record_format import (
     HOW_TO_CONVERT,
     MAX_JSON_GROWTH,
@@ -51,7 +59,6 @@ if TYPE_CHECKING:
     from .expiry import Expiry
 
 MAX_IN_FLIGHT: Final = 50_000
-SETTLE_RECORDS: Final = 500
 REPORT_S: Final = 0.4
 """The time between checks for failed records; it takes up to two checks to find one."""
 MessageTooLarge: Final = error_class(ErrorCode.MESSAGE_TOO_LARGE)
@@ -298,9 +305,9 @@ def _warn(text: str) -> None:
     click.echo(f"warning: {printable(text)}", err=True)
 
 
-def _lines(task: Task, descriptor: int) -> AsyncIterator[bytes]:
+def _lines(task: Task, descriptor: int) -> AsyncIterator[list[bytes]]:
     max_bytes = MAX_JSON_GROWTH * task.max_request_bytes if task.has_json else 0
-    return byte_lines(
+    return line_batches(
         descriptor,
         is_raw=task.is_raw,
         allows_binary=task.input_format == "text" or b"\0" in (task.key_delimiter or b""),
@@ -314,31 +321,16 @@ async def _check_file(bootstrap: Bootstrap, task: Task, descriptor: int) -> "Exp
         return None
     from .expiry import Expiry  # Imported on use, for a fast start.
 
-    expiry = Expiry(bootstrap)
+    expiry = Expiry(bootstrap, task.topic)
     if not stat.S_ISREG(os.fstat(descriptor).st_mode):
         return expiry
-    start, number = os.lseek(descriptor, 0, os.SEEK_CUR), 0
-    async for line in _lines(task, descriptor):
-        number += 1
-        try:
-            await expiry.check(*_topic_and_time(line, task))
-        except ValueError as error:
-            raise Failure(f"line {number}: {error}. Nothing was written") from error
+    start, number = os.lseek(descriptor, 0, os.SEEK_CUR), 1
+    async for lines in _lines(task, descriptor):
+        if expired := await expiry.first_expired(lines):
+            raise Failure(f"line {number + expired[0]}: {expired[1]}. Nothing was written")
+        number += len(lines)
     os.lseek(descriptor, start, os.SEEK_SET)
     return None
-
-
-def _topic_and_time(line: bytes, task: Task) -> tuple[str, int | None]:
-    """Read these two fields quickly; an invalid line has no time, and is reported later."""
-    with suppress(ValueError, RecursionError):
-        match json.loads(line):
-            case {"timestamp": int(time_ms)} if task.topic:
-                return task.topic, time_ms
-            case {"timestamp": int(time_ms), "topic": str(topic)} if topic:
-                return topic, time_ms
-            case _:
-                pass
-    return "", None
 
 
 async def _send_lines(
@@ -350,55 +342,88 @@ async def _send_lines(
     expiry: "Expiry | None",
 ) -> None:
     """Send the records; raises Failure at the first line that is invalid."""
-    is_json, has_json = task.input_format == "json", task.has_json
     may_be_backup = task.input_format is None and not task.is_raw
-    number = 0
-    async for line in _lines(task, descriptor):
-        number += 1
-        if has_json and not line.strip():
-            continue
-        if may_be_backup and line.strip():
+    line_count = 0
+    async for lines in _lines(task, descriptor):
+        if may_be_backup and (first := next(filter(bytes.strip, lines), None)):
             may_be_backup = False
-            if is_json_line(line):
+            if is_json_line(first):
                 raise Failure(LOOKS_LIKE_JSON)
+        if expired := expiry and await expiry.first_expired(lines):
+            del lines[expired[0] :]
+        if not task.is_raw and task.input_format != "json":
+            _count_unusual(lines, warnings)
+        line_count += len(lines)
+        unread = iter(lines)
         try:
-            record = _from_json(line, task) if is_json else _from_text(line, task, warnings)
-            if expiry is not None:
-                await expiry.check(record.topic, record.timestamp_ms)
-            in_flight.add(await producer.send(*record))
+            await _send(producer, _records(unread, task, warnings), in_flight)
+        except ValueError as error:
+            number = line_count - length_hint(unread)
+            raise Failure(_stop_at(number, error) if task.has_json else str(error)) from error
+        if expired:
+            raise Failure(_stop_at(line_count + 1, expired[1]))
+        await in_flight.settle(MAX_IN_FLIGHT)
+
+
+async def _send(producer: Producer, records: Iterator[Arguments], in_flight: InFlight) -> None:
+    """Send records, and continue behind each one that is too large."""
+    while True:
+        try:
+            return await send_records(producer, records, in_flight.add_span)
         except MessageTooLarge as error:
             in_flight.fail(error)
-        except ValueError as error:
-            stop = (
-                f"line {number}: {error}. This line and the following ones were not written: to "
-                f"resume, pass the input through `tail -n +{number}`"
-            )
-            raise Failure(stop if has_json else str(error)) from error
-        if number % SETTLE_RECORDS == 0:
-            await in_flight.settle(MAX_IN_FLIGHT)
 
 
-def _from_text(line: bytes, task: Task, warnings: Counter[str]) -> ProducerRecord:
-    """Return the record for a line of text, and count what is unusual about it."""
-    key, value = task.key, line
+def _stop_at(number: int, cause: object) -> str:
+    return (
+        f"line {number}: {cause}. This line and the following ones were not written: to resume, "
+        f"pass the input through `tail -n +{number}`"
+    )
+
+
+def _count_unusual(lines: Sequence[bytes], warnings: Counter[str]) -> None:
+    text = b"\n".join(lines)
+    if _is_utf_8(text) and b"\r" not in text:
+        return
+    for line in lines:
+        if not _is_utf_8(line):
+            warnings[NOT_UTF_8] += 1
+        elif b"\r" in line:
+            warnings[HAS_CR] += 1
+
+
+def _records(lines: Iterator[bytes], task: Task, warnings: Counter[str]) -> Iterator[Arguments]:
+    """Convert lines one by one, so that an error belongs to the last one that was taken."""
+    if task.has_json:
+        lines = filter(bytes.strip, lines)
+    if task.input_format == "json":
+        return (_from_json(line, task) for line in lines)
+    pairs: Iterable[tuple[bytes | None, bytes | None]] = zip(repeat(task.key), lines)
     if task.key_delimiter is not None:
-        start = json_size_bytes(line) if task.schemas.key else 0  # A key may contain the delimiter.
-        if (end := line.find(task.key_delimiter, start)) >= 0:
-            key, value = line[:end], line[end + len(task.key_delimiter) :]
+        pairs = _split_keys(lines, task.key_delimiter, bool(task.schemas.key), warnings)
+    if task.has_json:
+        pairs = ((_encoded(key, "key", task), _encoded(data, "value", task)) for key, data in pairs)
+    topic, headers, partition = task.topic or "", task.headers, task.partition
+    return ((topic, value, key, headers, partition, None) for key, value in pairs)
+
+
+def _split_keys(
+    lines: Iterable[bytes], delimiter: bytes, is_json: bool, warnings: Counter[str]
+) -> Iterator[tuple[bytes | None, bytes]]:
+    """Yield the key and the value of each line; a key in JSON may contain the delimiter."""
+    size = len(delimiter)
+    for line in lines:
+        if (end := line.find(delimiter, json_size_bytes(line) if is_json else 0)) >= 0:
+            yield line[:end], line[end + size :]
         else:
             warnings[NO_DELIMITER] += 1
-    if not task.is_raw and not _is_utf_8(line):
-        warnings[NOT_UTF_8] += 1
-    elif not task.is_raw and b"\r" in value:
-        warnings[HAS_CR] += 1
-    if task.schemas.key:
-        key = _encoded(key, "key", task)
-    data = _encoded(value, "value", task) if task.schemas.value else value
-    return ProducerRecord(task.topic or "", data, key, task.headers, task.partition)
+            yield None, line
 
 
 def _encoded(text: bytes | None, part: str, task: Task) -> bytes | None:
-    """Write the JSON of a key or a value with its schema. No text is null, as for `consume`."""
+    """Write the JSON of a key or a value with its schema, if any. No text is null."""
+    if getattr(task.schemas, part) is None:
+        return text
     if not text or text.isspace():
         return None
     try:

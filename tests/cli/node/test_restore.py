@@ -207,3 +207,11 @@ def test_the_configs_of_the_topic_decide_what_has_expired(
     on_broker("topic", "create", topic, "-c", config)
     line = aged("other", 30).replace('"value"', '"key": "k", "value"')
     assert produce(line, topic, *JSON, *options).status == status
+
+
+@pytest.mark.usefixtures("on_broker")
+@pytest.mark.parametrize("wrong", ["{\n", aged("long", 30)], ids=["invalid", "expired"])
+def test_the_number_of_a_line_counts_those_of_earlier_reads(wrong: str):
+    valid = aged("long", 1) * 5000
+    err = run_process("produce", *JSON, stdin=f"{valid}\n{wrong}{valid}".encode()).err
+    assert err.startswith("5000 records acknowledged\nminikafka: line 5002: ")

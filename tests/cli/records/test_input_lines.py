@@ -8,6 +8,7 @@ import lzma
 import os
 import shutil
 import sys
+from contextlib import aclosing
 from functools import partial
 from pathlib import Path
 
@@ -16,8 +17,15 @@ import pytest
 
 from minikafka.cli import command
 from minikafka.cli.failure import Failure
-from minikafka.cli.records.input_lines import READ_BYTES, byte_lines
+from minikafka.cli.records.input_lines import READ_BYTES, line_batches
 from minikafka.protocol.compression import CompressionType, compress
+
+
+async def byte_lines(descriptor: int, **options):
+    async with aclosing(line_batches(descriptor, **options)) as batches:
+        async for lines in batches:
+            for line in lines:
+                yield line
 
 
 async def _read(path: Path, **options) -> list[bytes]:
