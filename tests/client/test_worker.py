@@ -863,8 +863,9 @@ async def test_an_invalid_option_is_explained(shared_broker):
         Worker(consumer(), plain, max_attempts=0)
     with pytest.raises(ValueError, match="group_id"):
         Worker(consumer(), plain, exactly_once=True)
+    uncommitted = Consumer("t", group_id="g", isolation_level="read_uncommitted")
     with pytest.raises(ValueError, match='isolation_level="read_committed"'):
-        Worker(Consumer("t", group_id="g"), plain, exactly_once=True)
+        Worker(uncommitted, plain, exactly_once=True)
     with pytest.raises(TypeError, match="did you mean dead_letter_topic"):
         Worker(consumer(), plain, dead_letters_topic="x")
     with pytest.raises(ClientNotRunning, match="async with"):

@@ -290,7 +290,7 @@ def test_a_blocking_consumer_is_refused():
         Worker(sync.ShareConsumer("t", group_id="g"), print)  # type: ignore[arg-type]
 
 
-@pytest.mark.parametrize("level", ["read_committed", "committed"])
+@pytest.mark.parametrize("level", ["read_uncommitted", "committed"])
 def test_an_isolation_level_that_would_not_apply_is_refused(level):
     with pytest.raises(ValueError, match=level):
         Worker(Consumer("t"), print, isolation_level=level)

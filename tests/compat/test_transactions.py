@@ -106,6 +106,7 @@ def test_minikafka(bootstrap: str, level: Any) -> None:
 def test_the_command_line(bootstrap: str, level: str, capfd: pytest.CaptureFixture[str]) -> None:
     options = ("--exit-at-end", "-o", "json", "--isolation-level", level)
     with time_limit():
-        assert main.run(("consume", TOPIC, "-b", bootstrap, *options)) == 0
+        status = main.run(("consume", TOPIC, "-b", bootstrap, *options))
+    assert status == (level == "read_committed")  # The last transaction is still open.
     rows = [json.loads(line) for line in capfd.readouterr().out.splitlines()]
     assert [(row["offset"], row["value"]) for row in rows] == expected(level)
