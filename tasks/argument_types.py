@@ -42,6 +42,8 @@ class ArgumentTypes:
 
     def __init__(self, task: str, function: Callable[..., object], parameters: Parameters) -> None:
         """Look at no annotation yet."""
+        self.may_convert = True
+        """False once it is certain that no parameter needs a conversion, which saves time."""
         self._task = task
         self._function = function
         self._parameters = parameters
@@ -117,6 +119,7 @@ class ArgumentTypes:
         known = self._decisions
         if known is None or not self._namespace.keys().isdisjoint(known.missing_names):
             known = self._decisions = self._decide()
+            self.may_convert = bool(known.conversions or known.missing_names)
         return known
 
     def _decide(self) -> _Decisions:

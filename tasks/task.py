@@ -192,12 +192,14 @@ class Task(Generic[P, R]):
         Use this in a hook or a test, where a `Job` has only JSON. Raises UnknownTask if the JSON
         does not fit the types.
         """
-        return (job.args, job.kwargs) if self._types is None else self._types.from_json(job)
+        if self._types is not None and self._types.may_convert:
+            return self._types.from_json(job)
+        return job.args, job.kwargs
 
     def _job(self, args: Sequence[object], kwargs: Mapping[str, object]) -> Job:
         self._parameters.check(self.name, args, kwargs)
         metadata, types = self._metadata, self._types
-        if types is not None:
+        if types is not None and types.may_convert:
             args, kwargs, metadata = types.to_json(args, kwargs, metadata)
         try:
             job = Job.create(
