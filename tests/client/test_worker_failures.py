@@ -95,6 +95,9 @@ def numbers(kafka: Broker, topic: str, at_least: int = 0) -> list[int]:
     return [int(each.value) for each in records]
 
 
+def ignore(record: ConsumerRecord) -> None: ...
+
+
 def copy(record: ConsumerRecord) -> ProducerRecord:
     return ProducerRecord("out", record.value)
 
@@ -160,13 +163,13 @@ async def test_run_raises_any_exception_of_until(kafka):
             raise Mute
         return False
 
-    async with asyncio.timeout(END_WITHIN_S), worker_of(kafka, copy) as worker:
+    async with asyncio.timeout(END_WITHIN_S), worker_of(kafka, ignore) as worker:
         with pytest.raises(Mute):
             await worker.run(until=is_done)
 
 
 async def test_a_key_without_a_hash_skips_no_record(kafka):
-    await work(worker_of(kafka, copy, key_deserializer=lambda key: memoryview(bytearray(key))))
+    await work(worker_of(kafka, ignore, key_deserializer=lambda key: memoryview(bytearray(key))))
     assert await committed(kafka) == COUNT
 
 
@@ -291,13 +294,13 @@ async def test_a_worker_stops_in_time_although_the_broker_is_gone(
     monkeypatch.setattr("minikafka.client.work.partitions.transactions.ABORT_S", 0.05)
     monkeypatch.setattr("minikafka.client.group.driver.LEAVE_TIMEOUT_MS", 50)
 
-    def handle(record: ConsumerRecord) -> ProducerRecord:
+    def handle(record: ConsumerRecord) -> ProducerRecord | None:
         if record.offset == BAD:
             getattr(kafka, ending)()
             worker.stop()
             if "dead_letter_topic" in options:
                 raise ValueError
-        return copy(record)
+        return copy(record) if options.get("exactly_once") else None
 
     worker = worker_of(kafka, handle, stop_timeout_s=0.05, max_attempts=1, **options)
     await work(worker)
@@ -308,7 +311,7 @@ async def test_a_worker_stops_in_time_although_a_rebalance_waits_for_its_commit(
     kafka, monkeypatch, no_tasks_left
 ):
     monkeypatch.setattr("minikafka.client.work.partitions.source.LAST_COMMIT_S", 0.1)
-    worker = worker_of(kafka, copy, stop_timeout_s=0.05, commit_interval_ms=3_600_000)
+    worker = worker_of(kafka, ignore, stop_timeout_s=0.05, commit_interval_ms=3_600_000)
     with kafka.faults.error("OffsetCommit", "COORDINATOR_LOAD_IN_PROGRESS") as fault:
         async with asyncio.timeout(END_WITHIN_S), worker:
             running = asyncio.create_task(worker.run())
@@ -358,10 +361,10 @@ async def test_after_a_cancellation_at_any_wait_the_worker_skips_nothing(
     handled: Counter[int] = Counter()
     total = COUNT
 
-    async def handle(record: ConsumerRecord) -> ProducerRecord:
+    async def handle(record: ConsumerRecord) -> ProducerRecord | None:
         await asyncio.sleep(0)
         handled[record.offset] += 1
-        return copy(record)
+        return copy(record) if exactly_once else None
 
     def is_done(statistics: WorkStatistics) -> bool:
         return len(handled) == total
@@ -397,7 +400,7 @@ async def test_close_during_the_start_leaves_nothing_open(kafka, no_tasks_left):
 
 
 async def test_a_worker_runs_only_once_at_a_time(kafka):
-    async with asyncio.timeout(END_WITHIN_S), worker_of(kafka, copy) as worker:
+    async with asyncio.timeout(END_WITHIN_S), worker_of(kafka, ignore) as worker:
         outcomes = await asyncio.gather(worker.run(all_done), worker.run(), return_exceptions=True)
     assert [type(each) for each in outcomes] == [type(None), RuntimeError]
 
