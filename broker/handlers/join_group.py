@@ -28,7 +28,11 @@ def handle(exchange: Exchange, request: JoinGroupRequest, context: Context) -> N
     def answer(joined: Joined) -> None:
         if joined.error_code is ErrorCode.MEMBER_ID_REQUIRED:  # The group waits for this id too.
             watch_if_prompt(exchange, context, request.group_id, joined.member_id)
-        exchange.answer(_response(joined, exchange.version))
+        context.groups.confirm_eviction(
+            request.group_id,
+            lambda error: exchange.answer(_response(joined, error, exchange.version)),
+            joined.error_code,
+        )
 
     def partition_count(name: str) -> int:
         topic = context.controller.image.topics.get(name)
@@ -64,12 +68,12 @@ def handle(exchange: Exchange, request: JoinGroupRequest, context: Context) -> N
     context.groups.classic_of(request.group_id).join(request.group_id, join)
 
 
-def _response(joined: Joined, version: int) -> JoinGroupResponse:
+def _response(joined: Joined, error: ErrorCode, version: int) -> JoinGroupResponse:
     protocol_name = joined.protocol_name
     if protocol_name is None and version < FIRST_VERSION_WITH_NULL_PROTOCOL:
         protocol_name = ""
     return JoinGroupResponse(
-        error_code=joined.error_code,
+        error_code=error,
         generation_id=joined.generation,
         protocol_type=joined.protocol_type,
         protocol_name=protocol_name,

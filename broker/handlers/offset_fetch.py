@@ -5,8 +5,9 @@ consumer that asks for stable offsets gets UNSTABLE_OFFSET_COMMIT for partitions
 open transaction may still change, and asks again (KIP-447). A member of a consumer group
 names itself, and must have its current epoch (KIP-848).
 
-Consumers start at stable offsets, and those of a former coordinator would make them repeat or skip
-records. So the coordinator first confirms that it has no successor.
+The offsets of a former coordinator would make a consumer repeat or skip records. So if a request
+names partitions, as consumers do, or asks for stable offsets, the coordinator first confirms that
+it has no successor. Tools that list all offsets of a group do not wait for that.
 """
 
 from collections.abc import Collection, Coroutine, Iterator, Mapping, Sequence
@@ -78,7 +79,8 @@ def handle(
     exchange: Exchange, request: OffsetFetchRequest, context: Context
 ) -> Steps[OffsetFetchResponse] | Coroutine[Any, Any, OffsetFetchResponse]:
     """Return the committed offsets of each group, from memory: it has only replicated offsets."""
-    if request.require_stable:
+    names_partitions = any(each.topics for each in request.groups) or request.topics
+    if request.require_stable or names_partitions:
         return _confirm_and_fetch(exchange, request, context)
     return _fetch(exchange, request, context, {})
 

@@ -1,5 +1,7 @@
 """SyncGroup: return a member's assignment once the leader's decision is in the log."""
 
+from functools import partial
+
 from ...protocol.api import ApiKey
 from ...protocol.api.sync_group import SyncGroupRequest, SyncGroupResponse
 from ...protocol.errors import ErrorCode
@@ -16,9 +18,12 @@ def handle(exchange: Exchange, request: SyncGroupRequest, context: Context) -> N
     """Pass the request to the group coordinator, which responds now or later."""
 
     def answer(synced: Synced) -> None:
+        context.groups.confirm_eviction(request.group_id, partial(send, synced), synced.error_code)
+
+    def send(synced: Synced, error: ErrorCode) -> None:
         exchange.answer(
             SyncGroupResponse(
-                error_code=for_client(synced.error_code, ApiKey.SYNC_GROUP, exchange.version),
+                error_code=for_client(error, ApiKey.SYNC_GROUP, exchange.version),
                 protocol_type=synced.protocol_type,
                 protocol_name=synced.protocol_name,
                 assignment=synced.assignment,

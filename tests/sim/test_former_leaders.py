@@ -13,9 +13,11 @@ from minikafka.protocol.api import (
     find_coordinator,
     heartbeat,
     init_producer_id,
+    join_group,
     offset_commit,
     offset_fetch,
     offset_for_leader_epoch,
+    sync_group,
     txn_offset_commit,
 )
 from minikafka.protocol.api.add_offsets_to_txn import (
@@ -208,6 +210,31 @@ def test_only_the_coordinator_returns_stable_offsets():
     FormerLeader().run(test)
 
 
+@pytest.mark.parametrize("version", [3, 8])
+def test_only_the_coordinator_returns_the_offsets_of_named_partitions(version):
+    """Some consumers never ask for stable offsets."""
+
+    async def test(nodes: FormerLeader) -> None:
+        api, wanted = offset_fetch, {"name": "orders", "partition_indexes": [0]}
+
+        async def fetch() -> int:
+            if version < 8:
+                topics = [api.OffsetFetchRequestTopic(**wanted)]
+                request = api.OffsetFetchRequest(group_id=group_id, topics=topics)
+            else:
+                topics = [api.OffsetFetchRequestTopics(**wanted)]
+                group = api.OffsetFetchRequestGroup(group_id=group_id, topics=topics)
+                request = api.OffsetFetchRequest(groups=[group])
+            response = await nodes.ask(request, api.OffsetFetchResponse, version)
+            return (response.groups or [response])[0].error_code
+
+        await nodes.create()
+        group_id = await nodes.key_of_old(find_coordinator.GROUP)
+        assert await nodes.before_and_after(fetch) == (ErrorCode.NONE, ErrorCode.NOT_COORDINATOR)
+
+    FormerLeader().run(test)
+
+
 def test_a_silent_follower_delays_stable_offsets_only_until_it_leaves_the_isr():
     async def test(nodes: FormerLeader) -> None:
         await nodes.create()
@@ -271,9 +298,22 @@ def test_only_the_coordinator_says_that_a_transaction_lacks_a_partition():
     FormerLeader().run(test)
 
 
-@pytest.mark.parametrize("api", ["heartbeat", "consumer heartbeat", "commit", "transaction"])
+@pytest.mark.parametrize(
+    "api", ["join", "sync", "heartbeat", "consumer heartbeat", "commit", "transaction"]
+)
 def test_only_the_coordinator_says_that_a_member_is_unknown(api):
     async def test(nodes: FormerLeader) -> None:
+        async def join() -> int:
+            protocols = [join_group.JoinGroupRequestProtocol(name="range", metadata=b"")]
+            request = join_group.JoinGroupRequest(
+                **member, session_timeout_ms=10_000, protocol_type="consumer", protocols=protocols
+            )
+            return (await nodes.ask(request, join_group.JoinGroupResponse)).error_code
+
+        async def sync() -> int:
+            request = sync_group.SyncGroupRequest(**member, generation_id=3, assignments=[])
+            return (await nodes.ask(request, sync_group.SyncGroupResponse, 4)).error_code
+
         async def beat() -> int:
             request = heartbeat.HeartbeatRequest(**member, generation_id=3)
             return (await nodes.ask(request, heartbeat.HeartbeatResponse)).error_code
@@ -310,6 +350,8 @@ def test_only_the_coordinator_says_that_a_member_is_unknown(api):
         member = {"group_id": group_id, "member_id": "joined-at-the-successor"}
         position = {"partition_index": 0, "committed_offset": 1}
         ask, code = {
+            "join": (join, ErrorCode.UNKNOWN_MEMBER_ID),
+            "sync": (sync, ErrorCode.UNKNOWN_MEMBER_ID),
             "heartbeat": (beat, ErrorCode.UNKNOWN_MEMBER_ID),
             "consumer heartbeat": (beat_as_consumer, ErrorCode.GROUP_ID_NOT_FOUND),
             "commit": (commit, ErrorCode.ILLEGAL_GENERATION),
