@@ -77,7 +77,7 @@ class NodeParts:
     ) -> None:
         """Call `done` with whether this node certainly leads these partitions; maybe at once."""
         leads_all = all(each.is_leader for each in partitions)
-        if not leads_all or not any(each.in_sync_followers for each in partitions):
+        if not leads_all or not any(each.may_have_successor for each in partitions):
             done(leads_all)
             return
         from ..replica.lease.confirmation import confirm_leadership  # A single node never needs it.

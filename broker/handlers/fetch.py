@@ -408,8 +408,8 @@ class PartitionReader:
 
     def _must_confirm(self, partition: Partition, offset: int) -> bool:
         """Return whether a successor could have an offset that is out of range here."""
-        may_follow = offset >= partition.log.log_start_offset and partition.in_sync_followers
-        return bool(may_follow) and partition not in self._confirmed
+        may_follow = offset >= partition.log.log_start_offset and partition.may_have_successor
+        return may_follow and partition not in self._confirmed
 
     def _aborted(
         self, partition: Partition, offset: int, records: FileSlice | None

@@ -1,6 +1,7 @@
 """ListOffsets: the offset for a timestamp, or the start or end of a partition.
 
-For consumers of committed records, the partition ends at the last stable offset.
+For consumers of committed records, the partition ends at the last stable offset. The end of a
+former leader's log would rewind them, so the leader first confirms that it has no successor.
 
 On a single Kafka broker, the end includes every acknowledged record. Here, acks=1 is answered
 before the flush, and the high watermark moves after it. So a leader that is the only in-sync
@@ -19,6 +20,8 @@ as a consumer.
 
 import asyncio
 import logging
+from collections.abc import Collection
+from functools import partial
 
 from ...protocol.api.fetch import READ_COMMITTED
 from ...protocol.api.list_offsets import (
@@ -43,6 +46,7 @@ from ..replica.partition import Partition
 from ..replica.waiting import wait_for_high_watermark
 from ..requests.context import Context
 from ..requests.exchange import Exchange
+from ..runtime.outcome import outcome
 from .shared.topics import look_up, unreadable
 
 log = logging.getLogger("minikafka.list_offsets")
@@ -63,6 +67,7 @@ async def handle(
 ) -> ListOffsetsResponse:
     """Return the offset for each partition's timestamp; INVALID_REQUEST if one is repeated."""
     await _wait_for_flushes(request, context.replicas)
+    unconfirmed = await _unconfirmed(request, context)
     topics: dict[str, dict[int, list[ListOffsetsRequestPartition]]] = {}
     for topic in request.topics:
         for wanted in topic.partitions:
@@ -73,9 +78,7 @@ async def handle(
             ListOffsetsResponseTopic(
                 name=name,
                 partitions=[
-                    await _answer(
-                        name, wanted[0], exchange.version, request.isolation_level, context
-                    )
+                    await _answer(name, wanted[0], exchange.version, request, unconfirmed, context)
                     if len(wanted) == 1
                     else ListOffsetsResponsePartition(
                         partition_index=index, error_code=ErrorCode.INVALID_REQUEST
@@ -86,6 +89,21 @@ async def handle(
             for name, partitions in topics.items()
         ]
     )
+
+
+async def _unconfirmed(request: ListOffsetsRequest, context: Context) -> Collection[Partition]:
+    """Return the partitions whose end matters to the request, unless this node still leads them."""
+    if request.isolation_level != READ_COMMITTED:
+        return ()
+    led = {
+        partition
+        for topic in request.topics
+        for wanted in topic.partitions
+        if wanted.timestamp != EARLIEST_TIMESTAMP
+        if (partition := context.replicas.find(topic.name, wanted.partition_index))
+        if partition.is_leader
+    }
+    return () if await outcome(partial(context.coordinators.parts.confirm_leadership, led)) else led
 
 
 async def _wait_for_flushes(request: ListOffsetsRequest, replicas: ReplicaManager) -> None:
@@ -122,7 +140,8 @@ async def _answer(
     topic: str,
     wanted: ListOffsetsRequestPartition,
     version: int,
-    isolation_level: int,
+    request: ListOffsetsRequest,
+    unconfirmed: Collection[Partition],
     context: Context,
 ) -> ListOffsetsResponsePartition:
     if wanted.timestamp not in (LATEST_TIMESTAMP, EARLIEST_TIMESTAMP):
@@ -133,10 +152,12 @@ async def _answer(
         answer.error_code = partition.error_code
         return answer
     answer.error_code = partition.refuse_as_leader(wanted.current_leader_epoch)
+    if partition in unconfirmed:
+        answer.error_code = answer.error_code or ErrorCode.NOT_LEADER_OR_FOLLOWER
     if wanted.timestamp < 0 and not _is_known_in(version, wanted.timestamp):
         answer.error_code = ErrorCode.UNSUPPORTED_VERSION
     if not answer.error_code:
-        reads_committed = isolation_level == READ_COMMITTED
+        reads_committed = request.isolation_level == READ_COMMITTED
         end_offset = partition.last_stable_offset if reads_committed else partition.high_watermark
         try:
             if not await _find(partition, wanted.timestamp, end_offset, answer):

@@ -1,27 +1,30 @@
 """Tells the leader of a partition from a former one, whose refusal of a batch proves nothing.
 
 **A batch never gets a new sequence number on the word of a former leader.** A leader that is cut
-off from its peers serves clients until its lease ends, and in Apache Kafka for ever. It lacks the
-batches that its successor has acknowledged, so it refuses the next one as out of order. The
-successor may have that batch too, and would store it again under a new number.
+off from its peers serves clients for some seconds, and in Apache Kafka for ever. It lacks the
+batches that its successor has acknowledged, so it refuses the next one as out of order. But an
+earlier attempt, whose response was lost, may have brought that batch to the successor, which would
+store it again under a new number.
 
-The client's own leader epochs do not settle this. They go back after an outage, because the cluster
-may be a restored backup. And a response to Produce has no epoch, so a broker may have acknowledged
-batches in a later epoch than the client knows. So after the refusal, the client asks the replicas:
+The client's own leader epochs do not settle this. After it has lost all connections, it accepts
+older epochs, because the cluster may be a restored backup. And a response to Produce has no epoch,
+so a broker may have acknowledged batches in a later epoch than the client knows. So after the
+refusal, the client requests the metadata of each replica:
 
 1. The broker that has refused must still name itself as the leader, in no later epoch than the one
    for which the batch was sent. So it has not followed another leader since the refusal.
-2. Every other replica that it lists as running must say the same. Its first successor would be one
-   of them, because that was in sync. A successor knows of its election before it takes a batch, and
-   only a restore makes it forget.
+2. Every other replica that it lists as running must say the same. The first successor would be one
+   of them, because it is elected from the in-sync replicas. A successor knows of its election
+   before it takes a batch, and only a restore makes it forget.
 
 If all agree, no later leader had taken a batch at the time of the refusal, which therefore holds.
 That is the case after a restore or an unclean election, so the producer then continues at once. If
 a replica disagrees or is silent, the batch is sent again with the same number, which is always
 safe. If nobody decides within its delivery timeout, it fails, and may have been written.
 
-One case remains: the former leader lists no other running replica, and one that has returned since
-is elected without it. That takes an eligible leader replica (KIP-966), or an unclean election.
+An eligible leader replica (KIP-966) is no exception. It exists only while the ISR is too small, and
+the broker then refuses with NOT_ENOUGH_REPLICAS before it looks at the number. So a successor goes
+unnoticed only after an unclean election, which may lose or repeat records anyway.
 """
 
 from ...protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse

@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 from minikafka import Consumer, KafkaTimeout, NewTopic, Producer
+from minikafka.broker.replica.in_sync import InSync
 from minikafka.protocol.api import (
     consumer_group_heartbeat,
     end_txn,
@@ -14,6 +15,7 @@ from minikafka.protocol.api import (
     heartbeat,
     init_producer_id,
     join_group,
+    list_offsets,
     offset_commit,
     offset_fetch,
     offset_for_leader_epoch,
@@ -29,7 +31,7 @@ from minikafka.protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnResponse,
     AddPartitionsToTxnTopic,
 )
-from minikafka.protocol.api.fetch import FetchResponse
+from minikafka.protocol.api.fetch import READ_COMMITTED, FetchResponse
 from minikafka.protocol.api.produce import ProduceResponse
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import PLAINTEXT
@@ -169,6 +171,44 @@ def test_only_the_leader_says_that_an_offset_is_beyond_the_end():
         await nodes.create()
         codes = await nodes.before_and_after(fetch)
         assert codes == (ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
+    FormerLeader().run(test)
+
+
+def test_a_successor_from_outside_the_isr_is_noticed(monkeypatch):
+    async def test(nodes: FormerLeader) -> None:
+        async def fetch() -> int:
+            response = await nodes.ask(fetch_request("orders", offset=5), FetchResponse, 12)
+            return response.responses[0].partitions[0].error_code
+
+        await nodes.create()
+        old = nodes.replica(nodes.old.config.node_id)
+        monkeypatch.setattr(InSync, "propose_expansion", lambda *_: False)  # All catch up slowly.
+        for each in reversed(nodes.others(nodes.old)):
+            await nodes.stop(each.config.node_id)
+            await nodes.start(each.config.node_id)
+        assert (old.isr, old.elections.elr) == ((old.leader_id,), (nodes.new.config.node_id,))
+        codes = await nodes.before_and_after(fetch)
+        assert codes == (ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
+    FormerLeader().run(test)
+
+
+@pytest.mark.parametrize("timestamp", [list_offsets.LATEST_TIMESTAMP, 1000])
+def test_only_the_leader_says_where_the_committed_records_end(timestamp):
+    async def test(nodes: FormerLeader) -> None:
+        api = list_offsets
+
+        async def look_up() -> int:
+            wanted = api.ListOffsetsRequestPartition(partition_index=0, timestamp=timestamp)
+            topic = api.ListOffsetsRequestTopic(name="orders", partitions=[wanted])
+            request = api.ListOffsetsRequest(isolation_level=READ_COMMITTED, topics=[topic])
+            response = await nodes.ask(request, api.ListOffsetsResponse)
+            return response.topics[0].partitions[0].error_code
+
+        await nodes.create()
+        codes = await nodes.before_and_after(look_up)
+        assert codes == (ErrorCode.NONE, ErrorCode.NOT_LEADER_OR_FOLLOWER)
 
     FormerLeader().run(test)
 
