@@ -193,7 +193,7 @@ class Positions:
 
     def restart(self, replaced: Iterable[PartitionState]) -> None:
         """Let these replaced partitions continue in the new topic."""
-        states = list(replaced)
+        states = [each for each in replaced if self._coordinator or not self._go_back(each)]
         for topic in sorted({state.name.topic for state in states}):
             log.warning(
                 "topic %r was deleted and created again: its unfinished records are gone, and "
@@ -201,6 +201,22 @@ class Positions:
                 topic,
             )
         self.look_up_again(states)
+
+    def _go_back(self, state: PartitionState) -> bool:
+        """Continue at the former position if its topic is back, and return whether it is.
+
+        A broker that is cut off still reports a deleted topic, which then seems to replace its
+        successor. Without a group, no commit keeps the position until the next refresh.
+        """
+        former, position = state.former_position, state.position
+        state.former_position = (
+            None if position is None else (state.topic_id, position, state.position_epoch)
+        )
+        if former is None or former[0] != self._network.metadata.topic_id(state.name.topic):
+            return False
+        state.clear()
+        state.set_position(*former[1:])
+        return True
 
     def look_up_again(self, states: list[PartitionState]) -> None:
         """Forget the positions and the fetched records, as if the partitions were just assigned."""

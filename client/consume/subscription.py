@@ -195,6 +195,7 @@ class PartitionState:
         "decoding",
         "error",
         "fetch_offset",
+        "former_position",
         "has_moving_start",
         "high_watermark",
         "is_in_flight",
@@ -223,6 +224,8 @@ class PartitionState:
         self.name = name
         self.topic_id = ZERO_UUID
         """The topic to which the position belongs; zeros until the metadata has its id."""
+        self.former_position: tuple[bytes, int, int] | None = None
+        """Topic id, offset and leader epoch of the position in the topic that was replaced last."""
         self.decode_offset: int | None = None
         """The offset of the next record to decode: the position, except during a `Loan`."""
         self.position_epoch = NO_EPOCH

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from minikafka import Consumer, KafkaTimeout, NewTopic, Producer
+from minikafka import AdminClient, Consumer, KafkaTimeout, NewTopic, Producer
 from minikafka.broker.replica.in_sync import InSync
 from minikafka.protocol.api import (
     consumer_group_heartbeat,
@@ -228,6 +228,35 @@ def test_only_the_leader_says_that_an_epoch_is_unknown():
         await nodes.create()
         codes = await nodes.before_and_after(look_up)
         assert codes == (ErrorCode.NONE, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+
+    FormerLeader().run(test)
+
+
+@pytest.mark.parametrize("group_id", [None, "billing"])
+def test_a_consumer_keeps_its_position_when_a_node_reports_a_deleted_topic(group_id):
+    async def test(nodes: FormerLeader) -> None:
+        await nodes.create()
+        await nodes.replace()
+        others = nodes.others(nodes.old)
+        await nodes.checks(10)
+        options = {"bootstrap_servers": f"{nodes.new.host}:{CLIENT_PORT}", "random": Random(1)}
+        producer = Producer(**options, wall_clock=lambda: nodes.now_ms / 1000)
+        async with AdminClient(**options) as admin, producer:
+            await admin.delete_topics(["orders"])
+            ids = [each.config.node_id for each in others]
+            await admin.create_topics([NewTopic("orders", replica_assignments={0: ids})])
+            await producer.send_and_wait("orders", b"first")
+            reading = {"group_id": group_id, "auto_offset_reset": "earliest"}
+            async with Consumer("orders", **options, **reading) as consumer:
+                assert (await consumer.getone()).value == b"first"
+                if group_id:
+                    await consumer.commit()
+                connection = await PLAINTEXT.connect(nodes.old.host, CLIENT_PORT)
+                await consumer._running.network._refresh(connection, 1000)
+                connection.close()
+                assert not await consumer.getmany(timeout_ms=5000)
+                await producer.send_and_wait("orders", b"second")
+                assert (await consumer.getone()).value == b"second"
 
     FormerLeader().run(test)
 
