@@ -222,7 +222,7 @@ async def test_a_new_leader_loads_groups_up_to_the_high_watermark(
     replicate(node)
     await until(lambda: groups_of(node).find(GROUP) != LOADING)
     assert await member.heartbeat() == ErrorCode.NONE
-    assert await committed(node) == 8
+    assert offset_of(node) == 8
     assert answers == [NOT_COORDINATOR]
 
 
