@@ -317,6 +317,18 @@ def test_a_silent_follower_delays_stable_offsets_only_until_it_leaves_the_isr():
     FormerLeader().run(test)
 
 
+def test_a_silent_follower_delays_end_offsets_only_until_it_leaves_the_isr():
+    async def test(nodes: FormerLeader) -> None:
+        await nodes.create()
+        await nodes.producer.send_and_wait("orders", b"first")
+        async with Consumer(bootstrap_servers=nodes.bootstrap, random=Random(1)) as consumer:
+            nodes.new.lose_power()
+            async with asyncio.timeout(8):  # Simulated time.
+                assert await consumer.end_offsets([("orders", 0)]) == {("orders", 0): 1}
+
+    FormerLeader().run(test)
+
+
 async def begin_transaction(nodes: FormerLeader) -> dict:
     """Let the old leader coordinate a producer; return the fields that name it in requests."""
     await nodes.create()
