@@ -18,6 +18,8 @@ Invariants:
   MAX_BACKOFF_MS while responses stay incomplete.
 - Requests name only the topics that the client uses, since a cluster may have more topics than a
   client can store. After `track_all`, the table has exactly the topics of the last response.
+- While a producer only waits for unknown topics, requests name only those. Otherwise each new
+  topic would cost as much as all earlier ones.
 - A topic that the client has not used for MAX_IDLE_MS is forgotten.
 - A request may create only the topics that the client needs now: those that it reads, and unknown
   ones that it is about to use. Any other topic would come back after its deletion.
@@ -134,6 +136,10 @@ class Metadata:
         self._requested_all = False
         """Whether the last request was for all topics."""
         self._refresh_requested = False
+        self._needs_known = True
+        """Whether the next request has to name the known topics too."""
+        self.is_partial = False
+        """Whether the last request has left them out."""
         self._has_new_topics = False
         self._updated_ms: int | None = None
         self._tried_ms: int | None = None
@@ -174,10 +180,14 @@ class Metadata:
 
     def distrust_epochs(self) -> None:
         """Let the next response about each topic replace it, as it would in a new client."""
-        self._distrusted = set(self.topics)
+        self._distrusted, self._needs_known = set(self.topics), True
 
     def request_refresh(self) -> None:
         """Make a refresh due soon, because the metadata turned out to be wrong."""
+        self._refresh_requested = self._needs_known = True
+
+    def request_unknown(self) -> None:
+        """Make a refresh due soon that may name only the unknown topics."""
         self._refresh_requested = True
 
     def refresh_at_ms(self, now_ms: int) -> int:
@@ -200,9 +210,13 @@ class Metadata:
         self._tried_ms = now_ms
         self.last_request += 1
         self._refresh_requested = self._has_new_topics = False
-        self._forget_idle(now_ms)
+        self.is_partial = self._may_leave_out_known(now_ms)
+        if not self.is_partial:
+            self._needs_known = False
+            self._forget_idle(now_ms)
         self._requested_all = self._tracks_all
-        names, may_create = set(self._tracked), self._allow_auto_create
+        names = set(self._awaited if self.is_partial else self._tracked)
+        may_create = self._allow_auto_create
         creatable = names & (self._read | self._awaited) - self._never_created
         missing = set[str]()
         if may_create and names != creatable and not self._tracks_all:
@@ -211,6 +225,7 @@ class Metadata:
             may_create = bool(missing) and not self._was_creating_turn
             names = creatable if may_create else names - missing
             self._has_new_topics = not may_create and not missing <= self.errors.keys()
+        self._needs_known |= may_create and bool(missing) and not self.is_partial
         self._was_creating_turn = may_create and bool(missing)
         self._missing, self._refresh_requested = missing, bool(missing)
         topics = [MetadataRequestTopic(name=name) for name in sorted(names)]
@@ -220,18 +235,22 @@ class Metadata:
 
     def failed(self) -> None:
         """Note that the refresh got no response: it is due again after a backoff."""
-        self._refresh_requested = True
+        self.request_refresh()
         self._incomplete_count += 1
 
     def update(self, response: MetadataResponse, now_ms: int) -> None:
         """Store a response; raises ProtocolError if a topic lacks some of its partitions."""
-        self._updated_ms = now_ms
+        if not self.is_partial:
+            self._updated_ms = now_ms
         self.last_answered = self.last_request
         self.as_of_ms, self.has_all_topics = self._tried_ms or 0, self._requested_all
         self.cluster_id = response.cluster_id
         self.controller_id = response.controller_id
         before, self.brokers = self.brokers, brokers_of(response)
-        self._has_lost_broker |= not before.items() <= self.brokers.items()
+        if not before.items() <= self.brokers.items():
+            self._has_lost_broker = True
+            if self.is_partial:  # That broker may have led some of the other topics.
+                self.request_refresh()
         if self._requested_all:
             self._keep_only({topic.name for topic in response.topics})
         incomplete = [topic.name for topic in response.topics if self._update_topic(topic)]
@@ -239,6 +258,7 @@ class Metadata:
         is_incomplete |= any(map(self._may_appear, self._missing))
         self._incomplete_count = self._incomplete_count + 1 if is_incomplete else 0
         self._refresh_requested |= is_incomplete
+        self._needs_known |= not self._awaited.issuperset(incomplete)
 
     def update_leader(self, topic: str, index: int, leader: int, leader_epoch: int) -> None:
         """Store the leader that a broker names in an error (KIP-951), unless it is old news."""
@@ -293,13 +313,19 @@ class Metadata:
 
     def _track(self, topics: Iterable[str], until_ms: float) -> set[str]:
         names = set(topics)
-        new = names - self._tracked.keys()
+        new = names.difference(self._tracked)
         if len(self._tracked) + len(new) > MAX_TRACKED_TOPICS:
             raise ValueError(f"a client can use at most {MAX_TRACKED_TOPICS} topics")
         self._has_new_topics |= bool(new)
         for name in names:
             self._tracked[name] = max(until_ms, self._tracked.get(name, 0))
         return names
+
+    def _may_leave_out_known(self, now_ms: int) -> bool:
+        """Return whether only unknown topics are due; a consumer needs all as of one moment."""
+        is_fresh = self._updated_ms is not None and now_ms < self._updated_ms + self._max_age_ms
+        needs_all = self._needs_known or self._tracks_all or self._read or self._watched
+        return is_fresh and bool(self._awaited) and not needs_all
 
     def _may_appear(self, name: str) -> bool:
         """Return whether a topic is unknown, and the cluster has not refused it for good."""

@@ -268,3 +268,27 @@ def test_turns_for_a_topic_that_stays_missing_back_off():
         unknown = response_without("missing", ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         metadata.update(unknown if creatable(metadata, 0) else response_of(partition(0, 1)), 0)
     assert metadata.refresh_at_ms(0) == MAX_BACKOFF_MS
+
+
+@pytest.fixture
+def knows_t():
+    """The metadata of a producer that knows `t`, and begins to use another topic."""
+    metadata = new_metadata()
+    metadata.use(["t"], 0)
+    metadata.request(0)
+    metadata.update(response_of(partition(0, 1)), 0)
+    metadata.use(["new"], 0)
+    return metadata
+
+
+def test_a_new_topic_is_requested_alone_until_the_others_are_too_old(knows_t):
+    for now_ms in 0, 500, 999:
+        assert creatable(knows_t, now_ms) == ["new"]
+        knows_t.update(response_without("new", ErrorCode.LEADER_NOT_AVAILABLE), now_ms)
+    assert ["t"] in [names_in_request(knows_t, 1000) for _ in range(2)]
+
+
+@pytest.mark.parametrize("reason", ["request_refresh", "failed", "distrust_epochs"])
+def test_a_new_topic_does_not_delay_a_refresh_of_the_others(knows_t, reason):
+    getattr(knows_t, reason)()
+    assert [names_in_request(knows_t, 0) for _ in range(3)] == [["new"], ["t"], ["new"]]
