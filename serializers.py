@@ -7,7 +7,6 @@ from .client.serializers import (
     json_serializer_for,
     msgpack_deserializer,
     msgpack_serializer,
-    pure,
     utf8_deserializer,
     utf8_serializer,
 )
@@ -19,7 +18,6 @@ __all__ = [
     "json_serializer_for",
     "msgpack_deserializer",
     "msgpack_serializer",
-    "pure",
     "utf8_deserializer",
     "utf8_serializer",
 ]

@@ -433,14 +433,15 @@ class Producer(Client["Running"]):
         `key` is for all records, and `keys` has one for each. If a record raises one of the errors
         of `send`, the earlier ones are sent, and the later ones are not.
         """
-        deliveries: dict[int, Delivery] = {}
+        deliveries: list[Any] = []
 
         def note(span: Span) -> None:
+            deliveries.extend(repeat(None, span.records[-1][4] + 1 - len(deliveries)))
             for index, number in span.tags():
                 deliveries[number] = Delivery(span.batch, index)
 
         await self._send_all(many_arguments(topic, values, key, partition, keys), note)
-        return [deliveries[number] for number in range(len(deliveries))]
+        return deliveries
 
     async def send_later(
         self,

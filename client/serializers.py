@@ -13,10 +13,9 @@ Deserializers raise ValueError; the consumer adds the position of the record, an
 record until the program seeks past it.
 """
 
-import functools
 import json
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final, ParamSpec, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
 import msgpack
 
@@ -32,13 +31,10 @@ __all__ = [
     "json_serializer_for",
     "msgpack_deserializer",
     "msgpack_serializer",
-    "pure",
     "utf8_deserializer",
     "utf8_serializer",
 ]
 
-P = ParamSpec("P")
-Result = TypeVar("Result")
 T = TypeVar("T")
 
 
@@ -98,7 +94,7 @@ def json_serializer_for(kind: Any, /) -> Callable[[Any], bytes]:
     def serialize(value: object) -> bytes:
         return encode(value, "value")[0]
 
-    return pure(serialize)
+    return serialize
 
 
 @overload
@@ -115,7 +111,7 @@ def json_deserializer_for(kind: Any, /) -> Callable[[bytes], Any]:
     def deserialize(data: bytes) -> object:
         return decode(data, "value")
 
-    return pure(deserialize)
+    return deserialize
 
 
 def _conversion_of(kind: object) -> Conversion:
@@ -142,50 +138,3 @@ def msgpack_deserializer(data: bytes) -> Any:
         return cast(Any, msgpack).unpackb(data, strict_map_key=False)
     except (ValueError, TypeError, msgpack.UnpackException, RecursionError) as error:
         raise ValueError(f"invalid msgpack: {str(error) or type(error).__name__}") from error
-
-
-def pure(function: Callable[P, Result]) -> Callable[P, Result]:
-    """Return a serializer or deserializer that the blocking clients may treat as pure.
-
-    A function is pure if its result depends only on its argument, and it has no side effects. It
-    must be thread-safe, and must not reuse an object that it has returned. `pure` does not check
-    this. It also works as a decorator, and raises TypeError if `function` is not callable.
-
-    The blocking clients are several times faster with such functions. `send` calls them in the
-    caller's thread. A consumer calls them before the program asks for the record, and may call
-    them again for the same record.
-
-    The functions of `minikafka.serializers`, `str.encode`, `bytes.decode` and `json.loads` are
-    already known to be pure.
-    """
-    if not callable(function):
-        raise TypeError(f"pure takes a function, not {type(function).__name__}")
-
-    @functools.wraps(function, updated=())
-    def marked(*args: P.args, **kwargs: P.kwargs) -> Result:
-        return function(*args, **kwargs)
-
-    # Not just True: `functools.wraps` copies attributes to a wrapper, which may have side effects.
-    vars(marked)["_pure"] = marked
-    return marked
-
-
-_KNOWN_AS_PURE: Final[tuple[object, ...]] = (
-    utf8_serializer,
-    utf8_deserializer,
-    json_serializer,
-    json_deserializer,
-    msgpack_serializer,
-    msgpack_deserializer,
-    str.encode,
-    bytes.decode,
-    json.loads,
-)
-
-
-def is_pure(function: object) -> bool:
-    """Whether a serializer or deserializer is known to be pure; True for None, which means none."""
-    if function is None or function in _KNOWN_AS_PURE:
-        return True
-    unbound = getattr(function, "__func__", function)
-    return getattr(unbound, "_pure", None) is unbound

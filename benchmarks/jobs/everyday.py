@@ -28,8 +28,6 @@ class Job(NamedTuple):
     source: str
     sink: str
     records: int
-    is_pure: bool
-    """Whether minikafka is told that the serializer and the deserializer are pure."""
 
 
 def key_of(number: int) -> bytes:
@@ -105,25 +103,18 @@ class Minikafka(Library):
     def open_producer(self, serializer: Convert) -> None:
         from minikafka.sync import Producer
 
-        self.producer = Producer(value_serializer=self._marked(serializer), **self.writing).start()
+        self.producer = Producer(value_serializer=serializer, **self.writing).start()
 
     def new_consumer(self, deserializer: Convert) -> Any:
         from minikafka.sync import Consumer
 
-        marked = self._marked(deserializer)
-        return Consumer(self.job.source, value_deserializer=marked, **self.reading)
+        return Consumer(self.job.source, value_deserializer=deserializer, **self.reading)
 
     def read(self, consumer: Any) -> Iterator[tuple[bytes, Any]]:
         return super().read(consumer.start())
 
     def wait(self, sent: Any) -> None:
         sent.result()
-
-    def _marked(self, function: Convert) -> Any:
-        from minikafka import serializers
-
-        pure = getattr(serializers, "pure", None)  # A baseline of 0.7.0 or older lacks it.
-        return pure(function) if pure and function and self.job.is_pure else function
 
 
 class Confluent(Library):

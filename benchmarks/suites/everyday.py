@@ -15,15 +15,13 @@ BUFFER_BYTES: Final = 32 << 20
 TARGETS: Final = [each for each in CLIENTS if each.library in everyday.LIBRARIES]
 
 
-def _case(
-    name: str, program: Program, records: int, *, is_pure: bool = True, is_batched: bool = True
-) -> Case:
+def _case(name: str, program: Program, records: int, *, is_batched: bool = True) -> Case:
     def measure(cluster: Cluster, effort: Effort) -> Rounds:
         target, count = cluster.target, effort.count(records)
         with cluster.topic(PARTITIONS) as source, cluster.topic(PARTITIONS) as sink:
             if program in (everyday.read, everyday.transform):
                 _fill(cluster, source, count, is_batched)
-            job = Job(target.library, cluster.bootstrap, source, sink, count, is_pure)
+            job = Job(target.library, cluster.bootstrap, source, sink, count)
             while True:
                 yield call(target.python, everyday.run, program, job)
 
@@ -59,9 +57,8 @@ SUITE: Final = Suite(
     [
         _case("`for record in consumer`", everyday.read, 50_000),
         _case("`for`, one record in each batch", everyday.read, 6_000, is_batched=False),
-        _case("`send` with JSON, pure", everyday.send, 10_000),
-        _case("`send` with JSON, not marked as pure", everyday.send, 5_000, is_pure=False),
-        _case("read, transform and write, pure", everyday.transform, 10_000),
+        _case("`send` with JSON", everyday.send, 10_000),
+        _case("read, transform and write", everyday.transform, 10_000),
         _case("`send(…).result()`", everyday.send_and_wait, 250),
         Case("a full buffer of 32 MiB (one round)", _full_buffer, None, without=TARGETS[1:]),
     ],

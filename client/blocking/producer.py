@@ -70,7 +70,10 @@ class Producer:
         self.asyncio_client = PostingProducer(*args, **kwargs)
         self.background = background_loop()
         self._turn = threading.RLock() if self.asyncio_client.has_functions else None
-        """Held while the program's functions run; a logging or signal handler may send again."""
+        """Held while the program's functions run; a logging or signal handler may send again.
+
+        A consumer's `Turn` would not do: it polls, and this one is held while the buffer is full.
+        """
 
     @classmethod
     def from_config(cls, config: Mapping[str, object]) -> Self:

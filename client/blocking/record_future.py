@@ -24,7 +24,8 @@ FUTURE_WAIT_S: Final = 1.0
 """How long the background loop waits for the lock of a future."""
 FUTURE_RETRY_S: Final = 0.05
 
-_STATE_NAMES: Final = frozenset(vars(Future[None]()))
+_STATE_NAMES: Final = frozenset(vars(Future[None]())) - {"__orig_class__"}
+_DATA_NAMES: Final = _STATE_NAMES - {"_condition"}
 
 
 class RecordFuture(Future[RecordMetadata]):
@@ -60,13 +61,13 @@ class RecordFuture(Future[RecordMetadata]):
 
     def _use(self) -> None:
         """Take over the state of a plain future; threads that do this at once get the same."""
-        plain = Future[RecordMetadata]()
+        plain: Future[RecordMetadata] = Future()
         plain.set_running_or_notify_cancel()
         if (outcome := self._outcome()) is not None:
             _set_outcome(plain, *outcome)
         fields = vars(self)
         state: dict[str, Any] = fields.setdefault("_initial", vars(plain))
-        for name in _STATE_NAMES - {"_condition"}:
+        for name in _DATA_NAMES:
             fields.setdefault(name, state[name])
         self.is_used = True
         if outcome is None or state is not vars(plain):
@@ -106,6 +107,8 @@ class RecordFuture(Future[RecordMetadata]):
                 fn(self)
 
         self._note_seen()
+        if not self.is_used:
+            self._use()  # This is faster than the failed look-up that leads to `__getattr__`.
         super().add_done_callback(call)
 
     def result(self, timeout: float | None = None) -> RecordMetadata:

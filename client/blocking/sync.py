@@ -11,13 +11,11 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
 - `Producer.send` returns a concurrent.futures.Future, which cannot be cancelled. Errors of records
   are logged at once, even if the program checks their futures. After a timeout of `result`, the
   record may still be written. `ShareConsumer.acknowledge` returns nothing: call `commit`.
-- Each call passes through another thread, which takes a tenth of a millisecond or more. `send_many`
-  and `getmany` do this once for many records. `Producer.send` does not wait for that thread if the
-  serialized record consists of `bytes`, has less than 16 KiB, and finds room in the buffer. It does
-  wait if the producer has a serializer that is not known to be pure (`serializers.pure`), a
-  partitioner function or a `transactional_id`, and with gevent.
-- `Consumer.getone` and `for` pass through that thread once for many records. Positions and
-  commits cover only the records that the program has been given.
+- Each call passes through another thread, which takes a tenth of a millisecond or more.
+  `Producer.send` and `send_many` do not wait for that thread, unless the topic is new or the buffer
+  is full, or with gevent.
+- `Consumer.getone`, `getmany` and `for` pass through that thread once for many records. Positions
+  and commits cover only the records that the program has been given.
 - All classes are thread-safe. A consumer hands each record to one thread only. If several threads
   read from it, auto-commit also covers records that some of them are still processing. To lose
   none after a crash, use a consumer for each thread.
@@ -28,10 +26,8 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
 - Deserializers run in the thread that asks for the record, once for each record unless they are
   interrupted. A consumer runs one at a time, so they may have state. A thread that waits for
   another one's deserializer raises KafkaTimeout after `default_api_timeout_ms`.
-- Serializers and partitioners run in the thread of the background loop. A blocking
-  call from there would wait for itself, so it raises RuntimeError. If they block the thread for 30
-  seconds, all calls that wait for it raise KafkaTimeout. As an exception, `send` runs the
-  serializers in the caller's thread if all of them are pure.
+- Serializers and partitioners likewise run in the thread that sends, once for each record and one
+  at a time. The wait for another thread's turn ends after `max_block_ms`.
 - Ctrl-C interrupts a call, and the client remains usable. An interrupted read skips no record. If
   threads share the consumer, they may get some records twice.
 

@@ -12,7 +12,6 @@ from zoneinfo import ZoneInfo
 import pytest
 from pydantic import BaseModel, Field, SecretStr, computed_field, create_model, field_validator
 
-from minikafka.client.serializers import is_pure
 from minikafka.serializers import json_deserializer_for, json_serializer_for
 
 BERLIN = ZoneInfo("Europe/Berlin")
@@ -81,8 +80,6 @@ def holder(kind):
 def test_a_record_is_plain_json():
     data = json_serializer_for(Order)(Order(UUID(int=7), Decimal("1.10")))
     assert json.loads(data) == {"id": str(UUID(int=7)), "total": "1.10"}
-    assert is_pure(json_serializer_for(Order))
-    assert is_pure(json_deserializer_for(Order))
 
 
 @pytest.mark.parametrize(

@@ -1,20 +1,16 @@
 """Tests of the serializers: round trips, and values that they refuse."""
 
-import functools
-import json
 from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from minikafka.client.serializers import is_pure
 from minikafka.serializers import (
     json_deserializer,
     json_serializer,
     msgpack_deserializer,
     msgpack_serializer,
-    pure,
     utf8_deserializer,
     utf8_serializer,
 )
@@ -93,19 +89,3 @@ def test_a_recursive_value_is_a_type_error():
 def test_invalid_bytes_are_a_value_error(deserializer, data, sentence):
     with pytest.raises(ValueError, match=sentence):
         deserializer(data)
-
-
-def test_only_known_and_marked_functions_are_pure():
-    class Codec:
-        @pure
-        def encode(self, value):
-            return b"%d" % value
-
-    marked = pure(int)
-    assert (marked(b"7"), Codec().encode(7)) == (7, b"7")
-    known = [None, json_serializer, msgpack_deserializer, str.encode, bytes.decode, json.loads]
-    assert all(map(is_pure, [*known, marked, Codec().encode]))
-    wrapper = functools.wraps(marked)(lambda data: marked(data))
-    assert not any(map(is_pure, [int, wrapper, functools.partial(json.loads, object_hook=print)]))
-    with pytest.raises(TypeError):
-        pure("json")

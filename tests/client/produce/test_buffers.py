@@ -15,7 +15,6 @@ from hypothesis.extra import numpy as np_st
 from minikafka import NewTopic
 from minikafka.client.produce.partitioner import murmur2
 from minikafka.protocol.errors import MessageTooLarge
-from minikafka.serializers import pure
 from minikafka.sync import AdminClient, Producer
 
 from ...support import effort
@@ -52,7 +51,7 @@ ARRAYS = np_st.arrays(
     st.sampled_from(["?", "u1", ">i2", "i8", "f2", "f8", "c16", "S3", "i2,f4"]).map(np.dtype),
     np_st.array_shapes(min_side=0, max_side=4),
 ).flatmap(lambda numbers: st.sampled_from([numbers, numbers.T, numbers[::2]]))
-SERIALIZERS = {"none": None, "plain": lambda data: data, "pure": pure(lambda data: data)}
+SERIALIZERS = {"none": None, "plain": lambda data: data}
 
 
 @pytest.fixture(scope="module")
