@@ -102,7 +102,9 @@ class NetworkWorld(SimulatedCluster):
         """Check the delays of the probes of a block. End the fault only after the block."""
         log.info("FAULT %s", fault)
         yield
-        for kind, began_s, pause_s in await self._finish_probes(fault):
+        # The fault still lasts during the first wait, so the probes that begin then count too.
+        probes = await self._finish_probes(fault) + await self._finish_probes(fault)
+        for kind, began_s, pause_s in probes:
             self.pauses_s[fault, kind] = max(pause_s, self.pauses_s.get((fault, kind), 0))
             if pause_s > limits_s[kind]:
                 self.violations.append(f"{fault}: a {kind} at {began_s:.1f} s took {pause_s:.1f} s")
