@@ -1,4 +1,4 @@
-"""Appends many records at once, for `send_many`, the blocking producer and commands. PURE.
+"""Appends many records at once, for `send_many`, the blocking producer and commands.
 
     encoded records ──grouped by partition──> Accumulator.extend ──> a Span for each batch
 

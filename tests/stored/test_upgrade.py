@@ -154,11 +154,15 @@ async def test_the_offsets_of_new_groups_survive_a_return_to_a_release(release, 
     def read_and_commit(bootstrap: str, protocol: str) -> int:
         options = {"bootstrap_servers": bootstrap, "group_protocol": protocol}
         with Consumer("orders", group_id="g", auto_offset_reset="earliest", **options) as consumer:
-            return consumer.getone().offset
+            record = consumer.getone()
+            consumer.commit()
+        return record.offset
 
     def accept(bootstrap: str) -> int:
         with ShareConsumer("orders", group_id="s", bootstrap_servers=bootstrap) as consumer:
-            return consumer.getone(DEADLINE_MS).offset
+            record = consumer.getone(DEADLINE_MS)
+            consumer.commit()
+        return record.offset
 
     def before(bootstrap: str) -> None:
         with AdminClient(bootstrap_servers=bootstrap) as admin:
