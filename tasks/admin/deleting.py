@@ -16,14 +16,17 @@ async def delete_with_delayed(admin: AdminClient, names: Sequence[str]) -> list[
     A delay topic that the user may not describe stays, because the cluster hides it.
     """
     others = set(await admin.list_topics()).difference(names)
-    delay_topics = sorted(others.intersection(map(delay_topic_of, names)))
-    await admin.delete_topics(names)  # First, so that a refusal costs no delayed record.
-    if delay_topics:
-        with naming(Remedy(admin.connector, grant(operation="delete", topic=delay_topics))):
+    delay_topics = {name: each for name in names if (each := delay_topic_of(name)) in others}
+    if without_delayed := [name for name in names if name not in delay_topics]:
+        await admin.delete_topics(without_delayed)
+    # One at a time, because a request that is refused for one topic still deletes the others.
+    for name, delay_topic in delay_topics.items():
+        await admin.delete_topics([name])  # First, so that a refusal costs no delayed record.
+        with naming(Remedy(admin.connector, grant(operation="delete", topic=[delay_topic]))):
             try:
-                await admin.delete_topics(delay_topics)
+                await admin.delete_topics([delay_topic])
             except KafkaError as error:
-                rest = shell_command("minikafka topic delete", *delay_topics)
-                text = f"the topics are deleted, but their delayed records need `{rest}`: {error}"
+                rest = shell_command("minikafka topic delete", delay_topic)
+                text = f"topic {name!r} is deleted, but its delayed records need `{rest}`: {error}"
                 raise KafkaError.of(error.code, text) from error
-    return delay_topics
+    return list(delay_topics.values())

@@ -14,6 +14,7 @@ from minikafka import Consumer, KafkaError, ProducerRecord, ShareConsumer, Worke
 from minikafka.cli import main
 from minikafka.cli.permissions import NEEDS
 from minikafka.client.administration.remedy import SEE_LOG, Remedy, add_remedy
+from minikafka.client.delay.steps import delay_topic_of
 from minikafka.protocol.acl_command import grant
 from minikafka.protocol.errors import ErrorCode
 from minikafka.tasks import Queue, QueueWorker
@@ -147,6 +148,27 @@ def test_remove_broker_needs_to_see_all_topics(secured, minikafka, follow, as_us
     assert "all topics" in as_user("remove-broker 9")
     assert minikafka(*describe, "*").status == 0
     assert "not registered" in as_user("remove-broker 9")
+
+
+@pytest.mark.usefixtures("login")
+@pytest.mark.parametrize("names", ["mails", "allowed mails"])
+def test_after_a_refusal_exactly_the_remaining_topics_have_delayed_records(
+    secured, minikafka, as_user, names
+):
+    secured.create_topic("allowed")
+    with sync.Producer(**secured.client_options) as producer:
+        for topic in "allowed", "mails":
+            producer.send_later(topic, b"later", delay_s=3600).result()
+    as_admin = f"--client-config={secured.data_dir / 'security' / 'client.properties'}"
+    allow = ("acl", "add", "--user", USER, as_admin, "--operation")
+    assert minikafka(*allow, "describe", "--topic", "*").status == 0
+    for topic in "allowed", delay_topic_of("allowed"), delay_topic_of("mails"):
+        assert minikafka(*allow, "delete", "--topic", topic).status == 0
+    assert "mails" in as_user(f"topic delete {names}")
+    remaining = ["mails"] if "allowed" in names else ["allowed", "mails"]
+    listed = minikafka("topic", "list", "--internal", as_admin).out.split()
+    found = {each for each in listed if each.endswith(("allowed", "mails"))}
+    assert found == {*remaining, *map(delay_topic_of, remaining)}
 
 
 def test_each_entry_of_the_table_is_a_command_with_these_arguments():
