@@ -179,11 +179,12 @@ def test_one_record_that_expired_between_copies_is_reported_once_but_no_marker(m
     assert move.copy()[::2] == CLEAN
 
 
-@pytest.mark.parametrize(("committed", "status"), [(1, 1), (2, 0)])
+@pytest.mark.parametrize(("committed", "status"), [(1, 1), (2, 1), (3, 0)])
 def test_records_that_expired_between_copies_fail_if_a_group_needs_them(move, committed, status):
     move.send(b"copied")
     assert move.copy()[::2] == CLEAN
     move.send(b"expires")
+    move.send(b"expires too")
     move.source.alter_group_offsets("billing", {(move.topic, 0): committed})
     move.source.delete_records({(move.topic, 0): -1})
     outcome = move.copy("--final")

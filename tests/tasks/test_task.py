@@ -105,6 +105,13 @@ def test_a_factory_cannot_give_one_name_to_two_functions(queue, factory):
     assert queue.tasks == {"times": first}
 
 
+def test_equal_defaults_may_be_the_state_of_two_tenants(queue):
+    first, second = (lambda number, *, ledger=ledger: ledger.append(number) for ledger in ([], []))
+    queue.task(name="book")(first)
+    with pytest.raises(ValueError, match="another name"):
+        queue.task(name="book")(second)
+
+
 def test_a_factory_cannot_replace_a_hook(queue):
     first, second = (lambda job, error, tenant=tenant: tenant for tenant in "ab")
     queue.on_dead(first), queue.on_dead(first)

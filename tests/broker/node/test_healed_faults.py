@@ -42,6 +42,23 @@ def test_groups_commit_again_after_a_full_disk_has_failed_a_pre_vote():
     ThreeNodes(offsets_topic_num_partitions=1).run(test)
 
 
+def test_a_failed_write_is_remembered_while_the_metadata_is_missing(caplog):
+    """Otherwise the node would coordinate groups between its attempts, and log each of them."""
+
+    async def test(nodes):
+        active, full, other = by_role(nodes)
+        await asyncio.sleep(2)
+        full.fill_disk(is_full=True)
+        await create(nodes, "orders", active, other)
+        await asyncio.sleep(5)
+        assert controller_of(full).may_lack_metadata
+        assert caplog.text.count("cannot write the metadata log") == 1
+        full.fill_disk(is_full=False)
+        await nodes.until(lambda: not controller_of(full).may_lack_metadata)
+
+    ThreeNodes().run(test)
+
+
 def test_a_controller_stays_after_all_disks_were_full():
     async def test(nodes):
         active = controller_of(by_role(nodes)[0])

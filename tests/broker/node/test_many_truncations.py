@@ -29,15 +29,27 @@ def count_blocking_flushes(machine, monkeypatch) -> list:
     return flushed
 
 
-@pytest.mark.parametrize("has_new_epoch", [False, True])
-def test_the_truncations_flush_nothing_in_the_event_loop(monkeypatch, has_new_epoch):
+def add_checkpoint_before_truncations(machine, monkeypatch) -> None:
+    """Let a regular checkpoint come between the preparation and the truncations."""
+    parts = parts_of(machine.node)
+    prepare = parts.store.before_truncations
+
+    async def prepare_and_save(offsets) -> None:
+        await prepare(offsets)
+        await parts.checkpointer.save()
+
+    monkeypatch.setattr(parts.store, "before_truncations", prepare_and_save)
+
+
+@pytest.mark.parametrize("case", ["usual", "new epoch", "checkpoint"])
+def test_the_truncations_flush_nothing_in_the_event_loop(monkeypatch, case):
     async def test(nodes):
         active, former, other = machines = by_role(nodes)
         ids = [each.config.node_id for each in (former, other, active)]
         topic = NewTopic("orders", replica_assignments=dict.fromkeys(range(PARTITIONS), ids))
         await nodes.admin.create_topics([topic])
         await write(nodes.producer, b"kept")
-        if has_new_epoch:  # The truncation then also removes an epoch from its file.
+        if case == "new epoch":  # The truncation then also removes an epoch from its file.
             await nodes.stop(ids[0])
             await nodes.start(ids[0])
         replicas = [parts_of(former.node).replicas.find("orders", n) for n in range(PARTITIONS)]
@@ -56,6 +68,8 @@ def test_the_truncations_flush_nothing_in_the_event_loop(monkeypatch, has_new_ep
         checkpoints = parts_of(former.node).store.checkpoints
         assert all(checkpoints.find(each.log_name).recovery_point > 1 for each in replicas)
 
+        if case == "checkpoint":
+            add_checkpoint_before_truncations(former, monkeypatch)
         flushed = count_blocking_flushes(former, monkeypatch)
         nodes.loop.network.heal_all()
         await nodes.until(lambda: all(each.log.truncations for each in replicas))

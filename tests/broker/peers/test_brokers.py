@@ -10,6 +10,7 @@ from minikafka.protocol.api.add_partitions_to_txn import (
     AddPartitionsToTxnRequest,
     AddPartitionsToTxnResponse,
 )
+from minikafka.protocol.api.produce import ProduceRequest, ProduceResponse
 from minikafka.protocol.api.write_txn_markers import (
     WriteTxnMarkersRequest,
     WriteTxnMarkersResponse,
@@ -18,7 +19,7 @@ from minikafka.protocol.api.write_txn_markers import (
 from ...support.waiting import until
 from ...transport.scripted_broker import API_VERSIONS, HANG_UP, SILENCE, ScriptedBroker
 
-ADD_PARTITIONS, WRITE_MARKERS = 24, 27
+PRODUCE, ADD_PARTITIONS, WRITE_MARKERS = 0, 24, 27
 
 
 def is_leader() -> bool:
@@ -44,6 +45,18 @@ async def test_a_marker_that_waits_for_replicas_delays_no_other_transaction() ->
         )
         await until(lambda: answers)
         assert answers == [AddPartitionsToTxnResponse()]
+        await brokers.stop()
+
+
+async def test_records_wait_longer_than_other_requests(monkeypatch) -> None:
+    """The broker may only be slow, and would store the records of a retry again."""
+    monkeypatch.setattr("minikafka.broker.peers.brokers.USUAL_TIMEOUT_MS", 50)
+    async with ScriptedBroker(dict.fromkeys([PRODUCE, WRITE_MARKERS], lambda _: SILENCE)) as broker:
+        brokers = Brokers(1, lambda _: ("127.0.0.1", broker.port), asyncio.get_running_loop())
+        records = brokers.ask(2, ProduceRequest(acks=-1, timeout_ms=1000), ProduceResponse)
+        await until(lambda: broker.requests_of(PRODUCE))
+        assert await brokers.ask(2, WriteTxnMarkersRequest(), WriteTxnMarkersResponse) is None
+        assert not records.done()
         await brokers.stop()
 
 
