@@ -8,10 +8,43 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from .client.admin import AdminClient, ConfigChange, ConfigResource, NewPartitions, NewTopic
-    from .client.cluster import Cluster
-    from .client.consume.session import RebalanceListener
-    from .client.consumer import Consumer
+    from .client.admin import AdminClient, ClusterDescription
+    from .client.administration.brokers import (
+        LogDirInfo,
+        ProducerState,
+        QuorumInfo,
+        QuorumReplica,
+        ReplicaInfo,
+    )
+    from .client.administration.configs import (
+        ConfigChange,
+        ConfigEntry,
+        ConfigResource,
+        ConfigSynonym,
+    )
+    from .client.administration.groups import GroupDescription, GroupListing, GroupMember
+    from .client.administration.share_offsets import ShareOffset
+    from .client.administration.topics import NewPartitions, NewTopic, PartitionReassignment
+    from .client.administration.transactions import TransactionDescription, TransactionListing
+    from .client.cluster import (
+        Broker,
+        BrokerTopic,
+        Cluster,
+        Partition,
+        PartitionOffsets,
+        Replica,
+        Topic,
+        Topics,
+    )
+    from .client.consume.deserializing import Deserializer
+    from .client.consume.session import GroupProtocol, RebalanceListener
+    from .client.consumer import (
+        AssignorName,
+        Consumer,
+        IsolationLevel,
+        OffsetReset,
+        RemoteAssignorName,
+    )
     from .client.errors import (
         AuthenticationFailed,
         CannotConnect,
@@ -31,72 +64,191 @@ if TYPE_CHECKING:
         WrongHostName,
         WrongSecurityProtocol,
     )
-    from .client.group.offsets import OffsetAndMetadata
+    from .client.group.offsets import GroupMetadata, OffsetAndMetadata, Offsets
+    from .client.network.metadata import BrokerAddress, PartitionInfo, TopicInfo
+    from .client.network.requests import OffsetAndTimestamp
     from .client.options.config_file import read_client_config
+    from .client.options.security_options import SaslMechanism, SecurityOptions, SecurityProtocol
     from .client.produce.delivery import Delivery
-    from .client.producer import Producer
+    from .client.produce.partitioner import PartitionerName, PartitionFunction
+    from .client.producer import Acks, CompressionName, Headers, Producer, Serializer
     from .client.record import ConsumerRecord, ProducerRecord, RecordMetadata, ShareRecord
-    from .client.share_consumer import ShareConsumer
+    from .client.share_consumer import (
+        AcknowledgementMode,
+        AcknowledgeType,
+        AcquireMode,
+        ShareConsumer,
+    )
+    from .client.work.clock import Clock
     from .client.work.dead_letters.letter import DeadLetter
-    from .client.work.dead_letters.topic import DeadLetterTopic
-    from .client.work.handler import Pause, Reject, Retry, current_attempt
-    from .client.work.runners import Inline, Pool, Processes, Tasks, ThreadPerRecord, Threads
+    from .client.work.dead_letters.topic import DeadLetterTopic, ResendResult
+    from .client.work.dispatcher import Until
+    from .client.work.handler import Handler, Pause, Reject, Retry, current_attempt
+    from .client.work.runners import (
+        Concurrency,
+        Inline,
+        Pool,
+        Processes,
+        Tasks,
+        ThreadPerRecord,
+        Threads,
+    )
+    from .client.work.statistics import WorkStatistics
     from .client.worker import Worker
-    from .protocol.acls import Acl, AclFilter
+    from .hosting.durations import Durations
+    from .protocol.acls import (
+        Acl,
+        AclFilter,
+        AclOperation,
+        AclPermission,
+        PatternType,
+        ResourceType,
+    )
     from .protocol.api.elect_leaders import ElectionType
+    from .protocol.api.incremental_alter_configs import AlterConfigOperation
+    from .protocol.control import (
+        BrokenLink,
+        Event,
+        FollowerOffset,
+        LinkReport,
+        Movement,
+        Movements,
+        NodeEvent,
+        NodeEvents,
+        SecurityReport,
+        Segment,
+        ShareWindow,
+        StorageReport,
+        WindowRun,
+    )
     from .protocol.errors import ErrorCode, KafkaError
+    from .protocol.records import RecordHeader
     from .protocol.topic_partition import TopicPartition
+    from .transport.connector import Connector
 
 __version__ = "0.11.0"
 
 __all__ = [
+    "AcknowledgeType",
+    "AcknowledgementMode",
+    "Acks",
     "Acl",
     "AclFilter",
+    "AclOperation",
+    "AclPermission",
+    "AcquireMode",
     "AdminClient",
+    "AlterConfigOperation",
+    "AssignorName",
     "AuthenticationFailed",
+    "BrokenLink",
+    "Broker",
+    "BrokerAddress",
+    "BrokerTopic",
     "CannotConnect",
     "CertificateExpired",
     "ClientCertificateRejected",
     "ClientNotRunning",
+    "Clock",
     "Cluster",
+    "ClusterDescription",
+    "CompressionName",
+    "Concurrency",
     "ConfigChange",
+    "ConfigEntry",
     "ConfigResource",
+    "ConfigSynonym",
+    "Connector",
     "Consumer",
     "ConsumerRecord",
     "DeadLetter",
     "DeadLetterTopic",
     "Delivery",
     "DeserializationError",
+    "Deserializer",
+    "Durations",
     "ElectionType",
     "ErrorCode",
+    "Event",
+    "FollowerOffset",
+    "GroupDescription",
+    "GroupListing",
+    "GroupMember",
+    "GroupMetadata",
+    "GroupProtocol",
+    "Handler",
+    "Headers",
     "Inline",
+    "IsolationLevel",
     "KafkaError",
     "KafkaTimeout",
+    "LinkReport",
+    "LogDirInfo",
     "LogTruncation",
     "MechanismNotEnabled",
+    "Movement",
+    "Movements",
     "NewPartitions",
     "NewTopic",
     "NoOffset",
     "NoToken",
+    "NodeEvent",
+    "NodeEvents",
     "OffsetAndMetadata",
+    "OffsetAndTimestamp",
+    "OffsetReset",
+    "Offsets",
+    "Partition",
+    "PartitionFunction",
+    "PartitionInfo",
+    "PartitionOffsets",
+    "PartitionReassignment",
+    "PartitionerName",
+    "PatternType",
     "Pause",
     "Pool",
     "Processes",
     "Producer",
     "ProducerFenced",
     "ProducerRecord",
+    "ProducerState",
+    "QuorumInfo",
+    "QuorumReplica",
     "RebalanceListener",
+    "RecordHeader",
     "RecordMetadata",
     "Reject",
+    "RemoteAssignorName",
+    "Replica",
+    "ReplicaInfo",
+    "ResendResult",
+    "ResourceType",
     "Retry",
+    "SaslMechanism",
+    "SecurityOptions",
+    "SecurityProtocol",
+    "SecurityReport",
+    "Segment",
+    "Serializer",
     "ShareConsumer",
+    "ShareOffset",
     "ShareRecord",
+    "ShareWindow",
+    "StorageReport",
     "Tasks",
     "ThreadPerRecord",
     "Threads",
+    "Topic",
+    "TopicInfo",
     "TopicPartition",
+    "Topics",
+    "TransactionDescription",
+    "TransactionListing",
     "UnknownAuthority",
     "UnsupportedByCluster",
+    "Until",
+    "WindowRun",
+    "WorkStatistics",
     "Worker",
     "WrongCredentials",
     "WrongHostName",
@@ -105,71 +257,81 @@ __all__ = [
     "read_client_config",
 ]
 
-_MODULES = {
-    "Acl": "protocol.acls",
-    "AclFilter": "protocol.acls",
-    "AdminClient": "client.admin",
-    "AuthenticationFailed": "client.errors",
-    "CannotConnect": "client.errors",
-    "CertificateExpired": "client.errors",
-    "ClientCertificateRejected": "client.errors",
-    "ClientNotRunning": "client.errors",
-    "Cluster": "client.cluster",
-    "ConfigChange": "client.administration.configs",
-    "ConfigResource": "client.administration.configs",
-    "Consumer": "client.consumer",
-    "ConsumerRecord": "client.record",
-    "DeadLetter": "client.work.dead_letters.letter",
-    "DeadLetterTopic": "client.work.dead_letters.topic",
-    "Delivery": "client.produce.delivery",
-    "ElectionType": "protocol.api.elect_leaders",
-    "ErrorCode": "protocol.errors",
-    "Inline": "client.work.runners",
-    "KafkaError": "protocol.errors",
-    "KafkaTimeout": "client.errors",
-    "LogTruncation": "client.errors",
-    "MechanismNotEnabled": "client.errors",
-    "NewPartitions": "client.administration.topics",
-    "NewTopic": "client.administration.topics",
-    "DeserializationError": "client.errors",
-    "NoOffset": "client.errors",
-    "NoToken": "client.errors",
-    "OffsetAndMetadata": "client.group.offsets",
-    "Pause": "client.work.handler",
-    "Pool": "client.work.runners",
-    "Processes": "client.work.runners",
-    "Producer": "client.producer",
-    "ProducerFenced": "client.errors",
-    "ProducerRecord": "client.record",
-    "RebalanceListener": "client.consume.session",
-    "RecordMetadata": "client.record",
-    "Reject": "client.work.handler",
-    "Retry": "client.work.handler",
-    "ShareConsumer": "client.share_consumer",
-    "ShareRecord": "client.record",
-    "Tasks": "client.work.runners",
-    "ThreadPerRecord": "client.work.runners",
-    "Threads": "client.work.runners",
-    "TopicPartition": "protocol.topic_partition",
-    "UnknownAuthority": "client.errors",
-    "UnsupportedByCluster": "client.errors",
-    "Worker": "client.worker",
-    "WrongCredentials": "client.errors",
-    "WrongHostName": "client.errors",
-    "WrongSecurityProtocol": "client.errors",
-    "current_attempt": "client.work.handler",
-    "read_client_config": "client.options.config_file",
+_NAMES = {
+    "client.admin": "AdminClient ClusterDescription",
+    "client.administration.brokers": """
+        LogDirInfo ProducerState QuorumInfo QuorumReplica ReplicaInfo
+    """,
+    "client.administration.configs": "ConfigChange ConfigEntry ConfigResource ConfigSynonym",
+    "client.administration.groups": "GroupDescription GroupListing GroupMember",
+    "client.administration.share_offsets": "ShareOffset",
+    "client.administration.topics": "NewPartitions NewTopic PartitionReassignment",
+    "client.administration.transactions": "TransactionDescription TransactionListing",
+    "client.cluster": """
+        Broker BrokerTopic Cluster Partition PartitionOffsets Replica Topic Topics
+    """,
+    "client.consume.deserializing": "Deserializer",
+    "client.consume.session": "GroupProtocol RebalanceListener",
+    "client.consumer": "AssignorName Consumer IsolationLevel OffsetReset RemoteAssignorName",
+    "client.errors": """
+        AuthenticationFailed CannotConnect CertificateExpired ClientCertificateRejected
+        ClientNotRunning DeserializationError KafkaTimeout LogTruncation MechanismNotEnabled
+        NoOffset NoToken ProducerFenced UnknownAuthority UnsupportedByCluster WrongCredentials
+        WrongHostName WrongSecurityProtocol
+    """,
+    "client.group.offsets": "GroupMetadata OffsetAndMetadata Offsets",
+    "client.network.metadata": "BrokerAddress PartitionInfo TopicInfo",
+    "client.network.requests": "OffsetAndTimestamp",
+    "client.options.config_file": "read_client_config",
+    "client.options.security_options": "SaslMechanism SecurityOptions SecurityProtocol",
+    "client.produce.delivery": "Delivery",
+    "client.produce.partitioner": "PartitionFunction PartitionerName",
+    "client.producer": "Acks CompressionName Headers Producer Serializer",
+    "client.record": "ConsumerRecord ProducerRecord RecordMetadata ShareRecord",
+    "client.share_consumer": "AcknowledgeType AcknowledgementMode AcquireMode ShareConsumer",
+    "client.work.clock": "Clock",
+    "client.work.dead_letters.letter": "DeadLetter",
+    "client.work.dead_letters.topic": "DeadLetterTopic ResendResult",
+    "client.work.dispatcher": "Until",
+    "client.work.handler": "Handler Pause Reject Retry current_attempt",
+    "client.work.runners": "Concurrency Inline Pool Processes Tasks ThreadPerRecord Threads",
+    "client.work.statistics": "WorkStatistics",
+    "client.worker": "Worker",
+    "hosting.durations": "Durations",
+    "protocol.acls": "Acl AclFilter AclOperation AclPermission PatternType ResourceType",
+    "protocol.api.elect_leaders": "ElectionType",
+    "protocol.api.incremental_alter_configs": "AlterConfigOperation",
+    "protocol.control": """
+        BrokenLink Event FollowerOffset LinkReport Movement Movements NodeEvent NodeEvents
+        SecurityReport Segment ShareWindow StorageReport WindowRun
+    """,
+    "protocol.errors": "ErrorCode KafkaError",
+    "protocol.records": "RecordHeader",
+    "protocol.topic_partition": "TopicPartition",
+    "transport.connector": "Connector",
 }
+_MODULES = {name: module for module, names in _NAMES.items() for name in names.split()}
+_FOREIGN_NAMES = {
+    "AIOKafkaAdminClient": "minikafka.AdminClient",
+    "AIOKafkaConsumer": "minikafka.Consumer",
+    "AIOKafkaProducer": "minikafka.Producer",
+    "ConsumerRebalanceListener": "minikafka.RebalanceListener",
+    "KafkaAdminClient": "minikafka.sync.AdminClient",
+    "KafkaConsumer": "minikafka.sync.Consumer",
+    "KafkaProducer": "minikafka.sync.Producer",
+}
+"""The classes of aiokafka and kafka-python, and what replaces them."""
 
+if not TYPE_CHECKING:  # Type checkers would accept any name.
 
-def __getattr__(name: str) -> Any:
-    """Load a public name on its first use (PEP 562)."""
-    module = _MODULES.get(name)
-    if module is None:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    value = getattr(import_module(f".{module}", __name__), name)
-    globals()[name] = value
-    return value
+    def __getattr__(name: str) -> Any:
+        """Load a public name on its first use (PEP 562)."""
+        if name in _FOREIGN_NAMES:  # `from ... import` would drop the text of an AttributeError.
+            raise ImportError(f"minikafka has no {name}: use {_FOREIGN_NAMES[name]}")
+        if name not in _MODULES:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        value = globals()[name] = getattr(import_module(f".{_MODULES[name]}", __name__), name)
+        return value
 
 
 def __dir__() -> list[str]:

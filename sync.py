@@ -2,11 +2,28 @@
 
 from .client.blocking.sync import (
     AdminClient,
+    Broker,
+    BrokerTopic,
     Cluster,
     Consumer,
     DeadLetterTopic,
+    Partition,
     Producer,
+    Replica,
     ShareConsumer,
+    Topic,
 )
 
-__all__ = ["AdminClient", "Cluster", "Consumer", "DeadLetterTopic", "Producer", "ShareConsumer"]
+__all__ = [
+    "AdminClient",
+    "Broker",
+    "BrokerTopic",
+    "Cluster",
+    "Consumer",
+    "DeadLetterTopic",
+    "Partition",
+    "Producer",
+    "Replica",
+    "ShareConsumer",
+    "Topic",
+]

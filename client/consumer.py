@@ -31,7 +31,7 @@ from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from random import Random, SystemRandom
 from types import TracebackType
-from typing import Final, Literal, Self, SupportsIndex, Unpack
+from typing import TYPE_CHECKING, Final, Generic, Literal, Self, SupportsIndex, Unpack
 
 from ..protocol.assignors import ASSIGNORS, Assignor
 from ..protocol.offset_reset import duration_ms
@@ -52,6 +52,7 @@ from .consume.session import (
 )
 from .consume.subscription import Loan, PartitionState, Subscription, TopicSelection
 from .errors import ClientNotRunning, KafkaError, KafkaTimeout, last_error
+from .foreign_methods import ForeignMethod
 from .group.coordinator import Coordinator
 from .group.member import MemberSettings
 from .group.offsets import GroupMetadata, OffsetAndMetadata, Offsets, committable, fetch_committed
@@ -59,7 +60,7 @@ from .network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
 from .options.config import options_of, suggest_keywords, value_of
 from .options.default import Default
 from .options.security_options import SecurityOptions
-from .record import ConsumerRecord
+from .record import ConsumerRecord, Key, Value
 
 log = logging.getLogger(__name__)
 
@@ -72,8 +73,8 @@ RECORDS_BETWEEN_YIELDS: Final = 500
 
 AssignorName = Literal["range", "roundrobin", "sticky", "cooperative-sticky"]
 IsolationLevel = Literal["read_uncommitted", "read_committed"]
-OffsetReset = Literal["earliest", "latest", "none"] | str
-"""A literal, or "by_duration:DURATION"."""
+OffsetReset = Literal["earliest", "latest", "none"] | timedelta
+RemoteAssignorName = Literal["uniform", "range"]
 
 STRATEGIES: Final[tuple[AssignorName, ...]] = ("range", "roundrobin")
 """The default assignors; members with other client libraries support them as well."""
@@ -83,7 +84,7 @@ SESSION_TIMEOUT_MS: Final = Default(10_000)
 HEARTBEAT_INTERVAL_MS: Final = Default(300)
 
 
-class Consumer(Client[ConsumerSession]):
+class Consumer(Client[ConsumerSession], Generic[Key, Value]):
     """Reads records; only one task at a time may use it.
 
     Without a `group_id`, it reads all partitions of its topics, also those added later, and commits
@@ -103,6 +104,13 @@ class Consumer(Client[ConsumerSession]):
     _timeout: KafkaTimeout | None = None
     """The last error of this kind that `getone` raised; the program may have caught it."""
 
+    if not TYPE_CHECKING:
+        last_poll_timestamp = ForeignMethod("note the time after getmany() yourself")
+        last_stable_offset = ForeignMethod('use end_offsets(), which follows "read_committed"')
+        poll = ForeignMethod("use getmany(timeout_ms)")
+        seek_to_committed = ForeignMethod("use seek(partition, await committed(partition))")
+        topics = ForeignMethod("use AdminClient.list_topics()")
+
     @suggest_keywords
     def __init__(
         self,
@@ -112,7 +120,7 @@ class Consumer(Client[ConsumerSession]):
         group_id: str | None = None,
         group_instance_id: str | None = None,
         group_protocol: GroupProtocol = "classic",
-        group_remote_assignor: str | None = None,
+        group_remote_assignor: RemoteAssignorName | None = None,
         partition_assignment_strategy: AssignorName | Sequence[AssignorName] = STRATEGIES,
         session_timeout_ms: int = SESSION_TIMEOUT_MS,
         heartbeat_interval_ms: int = HEARTBEAT_INTERVAL_MS,
@@ -128,8 +136,8 @@ class Consumer(Client[ConsumerSession]):
         max_decompressed_bytes: int | None = None,
         max_poll_records: int = 500,
         check_crcs: bool = True,
-        key_deserializer: Deserializer | None = None,
-        value_deserializer: Deserializer | None = None,
+        key_deserializer: Deserializer[Key] | None = None,
+        value_deserializer: Deserializer[Value] | None = None,
         allow_auto_create_topics: bool = True,
         default_api_timeout_ms: int = 60_000,
         request_timeout_ms: int = 30_000,
@@ -373,7 +381,7 @@ class Consumer(Client[ConsumerSession]):
         """Return the partitions that this consumer reads."""
         return set(self._subscription.partitions)
 
-    async def getone(self, timeout_ms: int | None = None) -> ConsumerRecord:
+    async def getone(self, timeout_ms: int | None = None) -> ConsumerRecord[Key, Value]:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
         timeout_ms = self._settings.timeout_ms if timeout_ms is None else timeout_ms
         deadline_ms = self._require_running().network.now_ms() + timeout_ms
@@ -387,7 +395,7 @@ class Consumer(Client[ConsumerSession]):
 
     async def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None
-    ) -> dict[TopicPartition, list[ConsumerRecord]]:
+    ) -> dict[TopicPartition, list[ConsumerRecord[Key, Value]]]:
         """Return the available records by partition; wait up to `timeout_ms` for the first one.
 
         Returns at most `max_records`, by default max_poll_records. The dict is empty if no records
@@ -421,7 +429,7 @@ class Consumer(Client[ConsumerSession]):
         self._returned = {name: records[0].offset for name, records in batches.items()}
         return batches
 
-    async def __aiter__(self) -> AsyncIterator[ConsumerRecord]:
+    async def __aiter__(self) -> AsyncIterator[ConsumerRecord[Key, Value]]:
         """Yield records without end, as `async for record in consumer`."""
         subscription = self._subscription
         while True:
@@ -844,21 +852,25 @@ def _check_protocol_options(protocol: GroupProtocol, **is_set: bool) -> None:
         raise ValueError(f'group_protocol="{protocol}" has no option {", and no ".join(problems)}')
 
 
-def reset_time(option: str, wall_clock: Callable[[], float]) -> Callable[[], int] | None:
+def reset_time(
+    option: str | timedelta, wall_clock: Callable[[], float]
+) -> Callable[[], int] | None:
     """Return a function that gives the time for `auto_offset_reset`; None for "none".
 
-    The time is as in ListOffsets: ms since 1970, EARLIEST or LATEST. "by_duration:PT1H" gives the
-    time one hour before the reset (KIP-1106). Raises ValueError.
+    The time is as in ListOffsets: ms since 1970, EARLIEST or LATEST. A timedelta of one hour, or
+    Java's "by_duration:PT1H", gives the time one hour before the reset (KIP-1106). Raises
+    ValueError.
     """
     if option == "none":
         return None
-    if option in _RESET_TIMES:
+    if isinstance(option, str) and option in _RESET_TIMES:
         return lambda: _RESET_TIMES[option]
-    age_ms = duration_ms(str(option))
-    if age_ms is None:
+    is_timedelta = isinstance(option, timedelta)
+    age_ms = option // timedelta(milliseconds=1) if is_timedelta else duration_ms(str(option))
+    if age_ms is None or age_ms < 0:
         raise ValueError(
-            "auto_offset_reset must be earliest, latest, none or by_duration:DURATION "
-            f"(such as by_duration:PT1H for the last hour), not {option!r}"
+            "auto_offset_reset must be earliest, latest, none, a timedelta of 0 or more, or "
+            f"by_duration:DURATION (such as by_duration:PT1H for the last hour), not {option!r}"
         )
     return lambda: max(int(wall_clock() * 1000) - age_ms, 0)
 

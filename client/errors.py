@@ -31,9 +31,7 @@ from ..transport.errors import (
     WrongHostName,
     WrongSecurityProtocol,
 )
-
-if TYPE_CHECKING:
-    from .record import ConsumerRecord
+from .record import ConsumerRecord
 
 __all__ = [
     "AuthenticationFailed",
@@ -75,14 +73,22 @@ class LogTruncation(NoOffset):
     """The first offset with another record, to which to seek; None if it is unknown."""
 
 
-class DeserializationError(error_class(ErrorCode.INVALID_RECORD)):
+if TYPE_CHECKING:  # Only classes can be used in annotations.
+
+    class InvalidRecord(KafkaError): ...
+
+    class ProducerFenced(KafkaError): ...
+
+else:
+    InvalidRecord = error_class(ErrorCode.INVALID_RECORD)
+    ProducerFenced = error_class(ErrorCode.PRODUCER_FENCED)
+
+
+class DeserializationError(InvalidRecord):
     """A deserializer has raised the error in `__cause__`."""
 
-    record: "ConsumerRecord"
+    record: ConsumerRecord
     """The record, with its key and value as bytes."""
-
-
-ProducerFenced: Final = error_class(ErrorCode.PRODUCER_FENCED)
 
 
 class TransactionTimedOut(ProducerFenced):

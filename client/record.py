@@ -1,10 +1,17 @@
 """The records that consumers return and workers write, and their positions. PURE."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Final, NamedTuple, Self
+from typing import Any, Final, Generic, NamedTuple, Self
+
+from typing_extensions import TypeVar
 
 from ..protocol.records import RecordHeader
 
+# With these defaults, a program that names no types is checked as if the classes were not generic.
+Key = TypeVar("Key", covariant=True, default=Any)
+Value = TypeVar("Value", covariant=True, default=Any)
+
+_NONE: Any = None
 CREATE_TIME: Final = 0
 LOG_APPEND_TIME: Final = 1
 FINISHED_PREFIX: Final = "minikafka.finished."
@@ -28,18 +35,18 @@ class OffsetAndMetadata(NamedTuple):
     leader_epoch: int = -1
 
 
-class ProducerRecord(NamedTuple):
+class ProducerRecord(NamedTuple, Generic[Key, Value]):
     """A record to write; the fields are the arguments of `Producer.send`."""
 
     topic: str
-    value: Any = None
-    key: Any = None
+    value: Value = _NONE
+    key: Key = _NONE
     headers: Mapping[str, bytes | None] | Sequence[RecordHeader] | None = None
     partition: int | None = None
     timestamp_ms: int | None = None
 
 
-class ConsumerRecord(NamedTuple):
+class ConsumerRecord(NamedTuple, Generic[Key, Value]):
     """A record from a partition; `timestamp` is in ms since 1970, or -1.
 
     `timestamp_type` is 0 if the producer set the timestamp, and 1 if the broker did. `headers` are
@@ -52,13 +59,13 @@ class ConsumerRecord(NamedTuple):
     offset: int
     timestamp: int
     timestamp_type: int
-    key: Any
-    value: Any
+    key: Key
+    value: Value
     headers: tuple[RecordHeader, ...]
     leader_epoch: int
 
 
-class ShareRecord(ConsumerRecord):
+class ShareRecord(ConsumerRecord[Key, Value]):
     """A ConsumerRecord from a share group; `delivery_count` is 1 at its first delivery."""
 
     delivery_count: int = 0

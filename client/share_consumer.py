@@ -26,7 +26,7 @@ from functools import partial
 from itertools import groupby
 from operator import itemgetter
 from random import Random, SystemRandom
-from typing import Any, Final, Literal, Self, Unpack
+from typing import Any, Final, Generic, Literal, Self, Unpack
 
 from ..protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE, RENEW
 from ..protocol.api.share_fetch import BATCH_OPTIMIZED, RECORD_LIMIT
@@ -43,7 +43,7 @@ from .group.member import MemberSettings
 from .network.reactions import METADATA
 from .options.config import options_of, suggest_keywords, value_of
 from .options.security_options import SecurityOptions
-from .record import ShareRecord
+from .record import Key, ShareRecord, Value
 from .share.feed import ShareFeed, ShareParts
 from .share.fetcher import FetcherSettings, ShareFetcher
 from .share.member import ShareMember
@@ -67,7 +67,7 @@ _ACQUIRE_MODES: Final = {"record_limit": RECORD_LIMIT, "batch_optimized": BATCH_
 _TYPES: Final = {"accept": ACCEPT, "release": RELEASE, "reject": REJECT, "renew": RENEW}
 
 
-class ShareConsumer(Client[ShareParts]):
+class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
     """Reads records as a member of a share group; several tasks may use it.
 
     A new group starts at the latest offset, unless its config `share.auto.offset.reset` says
@@ -97,8 +97,8 @@ class ShareConsumer(Client[ShareParts]):
         fetch_max_wait_ms: int = 500,
         max_decompressed_bytes: int | None = None,
         check_crcs: bool = True,
-        key_deserializer: Deserializer | None = None,
-        value_deserializer: Deserializer | None = None,
+        key_deserializer: Deserializer[Key] | None = None,
+        value_deserializer: Deserializer[Value] | None = None,
         allow_auto_create_topics: bool = True,
         default_api_timeout_ms: int = 60_000,
         request_timeout_ms: int = 30_000,
@@ -242,13 +242,13 @@ class ShareConsumer(Client[ShareParts]):
         """Return the partitions from which this member gets records; others may get some too."""
         return set() if self._running is None else set(self._running.driver.member.owned)
 
-    def getone(self, timeout_ms: int | None = None) -> Coroutine[Any, Any, ShareRecord]:
+    def getone(self, timeout_ms: int | None = None) -> Coroutine[Any, Any, ShareRecord[Key, Value]]:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
         return self._getone(_caller(), timeout_ms)
 
     def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None
-    ) -> Coroutine[Any, Any, dict[TopicPartition, list[ShareRecord]]]:
+    ) -> Coroutine[Any, Any, dict[TopicPartition, list[ShareRecord[Key, Value]]]]:
         """Fetch records and return them by partition; wait up to `timeout_ms` for the first one.
 
         Returns at most `max_records`, by default max_poll_records; their locks all run from now on.
@@ -257,7 +257,7 @@ class ShareConsumer(Client[ShareParts]):
         """
         return self._getmany(_caller(), timeout_ms, max_records)
 
-    async def __aiter__(self) -> AsyncIterator[ShareRecord]:
+    async def __aiter__(self) -> AsyncIterator[ShareRecord[Key, Value]]:
         """Yield records without end, as `async for record in consumer`.
 
         If `break` or an exception ends the loop, its last record is not accepted implicitly.

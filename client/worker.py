@@ -26,7 +26,7 @@ from functools import partial
 from itertools import count
 from random import Random
 from types import TracebackType
-from typing import Final, get_args
+from typing import Final, Generic, Self, get_args
 
 from ..hosting.system.signals import STOP_SIGNALS, wake_for_signals
 from ..hosting.system.threads import has_gevent_threads
@@ -46,6 +46,7 @@ from .network.retry_log import is_cluster_lost
 from .options.config import suggest_keywords
 from .options.durations import in_ms, in_seconds
 from .producer import Producer
+from .record import Key, Value
 from .share_consumer import ShareConsumer
 from .work.clock import REAL_CLOCK, Clock
 from .work.dispatcher import TURN_MS, Source, Until, WorkSettings
@@ -67,7 +68,7 @@ log = logging.getLogger(__name__)
 INLINE: Final = Inline()
 
 
-class Worker:
+class Worker(Generic[Key, Value]):
     """Calls `handler` for every record of `consumer`, which the worker starts, commits and closes.
 
     Pass a consumer that has not been started. The worker uses its options for TLS and SASL for all
@@ -80,8 +81,8 @@ class Worker:
     @suggest_keywords
     def __init__(
         self,
-        consumer: Consumer | ShareConsumer,
-        handler: Handler,
+        consumer: Consumer[Key, Value] | ShareConsumer[Key, Value],
+        handler: Handler[Key, Value],
         *,
         concurrency: Concurrency = INLINE,
         max_in_flight: int = 1000,
@@ -215,7 +216,7 @@ class Worker:
     def _count_side_failure(self) -> None:
         self.statistics.side_failures += 1
 
-    async def start(self) -> "Worker":
+    async def start(self) -> Self:
         """Start the consumer, and the tasks, threads or processes."""
         if self._closing is not None and not self._closing.done():
             await asyncio.wait([self._closing])
@@ -272,7 +273,7 @@ class Worker:
         async with self._dispatcher.waits.until():
             await self._forwarders.close()
 
-    async def __aenter__(self) -> "Worker":
+    async def __aenter__(self) -> Self:
         """Call `start`, and return this worker."""
         return await self.start()
 

@@ -233,7 +233,8 @@ class Refusal(NamedTuple):
 class KafkaError(Exception):
     """An error that a Kafka node returned.
 
-    Catch a subclass, such as `errors.NotCoordinator`, for one error code, or this class for all.
+    Catch a subclass, such as `minikafka.errors.NotCoordinator`, for one error code, or this class
+    for all.
     """
 
     code: ErrorCode = ErrorCode.UNKNOWN_SERVER_ERROR
@@ -275,16 +276,19 @@ def error_class(code: ErrorCode) -> type[KafkaError]:
     """Return the subclass of KafkaError for `code`; raises ValueError for NONE."""
     if code is ErrorCode.NONE:
         raise ValueError("ErrorCode.NONE means success, so it has no exception")
-    name = code.name.title().replace("_", "")
-    return type(
-        name, (KafkaError,), {"code": code, "__doc__": code.message, "__module__": __name__}
-    )
+    members = {"code": code, "__doc__": code.message, "__module__": __name__}
+    return type(class_name(code), (KafkaError,), members)
+
+
+def class_name(code: ErrorCode) -> str:
+    """Return the name of the exception for `code`, such as "NotCoordinator"."""
+    return code.name.title().replace("_", "")
 
 
 def __getattr__(name: str) -> type[KafkaError]:
     """Return a subclass by name, such as `errors.NotCoordinator` (PEP 562)."""
     if name[:1].isupper():  # Each import from this module asks for `__path__`.
         for code in ErrorCode:
-            if code is not ErrorCode.NONE and code.name.title().replace("_", "") == name:
+            if code is not ErrorCode.NONE and class_name(code) == name:
                 return error_class(code)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from .calling import UnknownTask
     from .job import InvalidJob, Job
     from .length import QueueLength
+    from .outbox.session_outbox import SessionOutbox
     from .queue import Queue, current_job
     from .task import Task
     from .worker.queue_worker import QueueWorker
@@ -68,6 +69,7 @@ __all__ = [
     "QueueWorker",
     "Reject",
     "Retry",
+    "SessionOutbox",
     "Task",
     "UnknownTask",
     "current_attempt",
@@ -85,6 +87,7 @@ _MODULES = {
     "QueueWorker": ".worker.queue_worker",
     "Reject": "..client.work.handler",
     "Retry": "..client.work.handler",
+    "SessionOutbox": ".outbox.session_outbox",
     "Task": ".task",
     "UnknownTask": ".calling",
     "current_attempt": "..client.work.handler",
@@ -92,11 +95,13 @@ _MODULES = {
 }
 
 
-def __getattr__(name: str) -> Any:
-    """Load a public name on its first use (PEP 562)."""
-    if name not in _MODULES:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(_MODULES[name], __name__), name)
+if not TYPE_CHECKING:  # Type checkers would accept any name.
+
+    def __getattr__(name: str) -> Any:
+        """Load a public name on its first use (PEP 562)."""
+        if name not in _MODULES:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return getattr(import_module(_MODULES[name], __name__), name)
 
 
 def __dir__() -> list[str]:

@@ -45,24 +45,51 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from .broker import Broker, BrokerFailed
     from .cluster import Cluster
+    from .faults import Fault, Faults, Redelivery, Stage
+    from .kafka import Kafka
     from .notices import TestKitWarning
+    from .queue_run import RunResult
     from .queues import Queues
     from .registry import Registry
+    from .state import Snapshot
 
-__all__ = ["Broker", "BrokerFailed", "Cluster", "Queues", "Registry", "TestKitWarning"]
+__all__ = [
+    "Broker",
+    "BrokerFailed",
+    "Cluster",
+    "Fault",
+    "Faults",
+    "Kafka",
+    "Queues",
+    "Redelivery",
+    "Registry",
+    "RunResult",
+    "Snapshot",
+    "Stage",
+    "TestKitWarning",
+]
 
 _MODULES = {
     "Broker": "broker",
     "BrokerFailed": "broker",
     "Cluster": "cluster",
+    "Fault": "faults",
+    "Faults": "faults",
+    "Kafka": "kafka",
     "Queues": "queues",
+    "Redelivery": "faults",
     "Registry": "registry",
+    "RunResult": "queue_run",
+    "Snapshot": "state",
+    "Stage": "faults",
     "TestKitWarning": "notices",
 }
 
 
-def __getattr__(name: str) -> Any:
-    """Load a class on its first use (PEP 562)."""
-    if name not in _MODULES:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f".{_MODULES[name]}", __name__), name)
+if not TYPE_CHECKING:  # Type checkers would accept any name.
+
+    def __getattr__(name: str) -> Any:
+        """Load a class on its first use (PEP 562)."""
+        if name not in _MODULES:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return getattr(import_module(f".{_MODULES[name]}", __name__), name)

@@ -8,7 +8,7 @@ import os
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from itertools import islice
-from typing import Any, Final, Self
+from typing import Any, Final, Generic, Self
 
 from ...protocol.topic_partition import TopicPartition
 from .. import consumer
@@ -17,7 +17,7 @@ from ..consume.session import RebalanceListener, threaded_change
 from ..errors import ClientNotRunning, DeserializationError
 from ..lifecycle.threads import in_thread
 from ..options.config import options_of
-from ..record import ConsumerRecord
+from ..record import ConsumerRecord, Key, Value
 from ..work.real_time import monotonic_s
 from .background_loop import background_loop
 from .lending import LendingConsumer, Offer
@@ -61,10 +61,10 @@ _close_after = finishing(LendingConsumer.close_after)
 _put_back = in_loop(LendingConsumer.put_back)
 
 
-class Consumer:
+class Consumer(Generic[Key, Value]):
     """Reads records; each record goes to one of the calling threads."""
 
-    @same_options(consumer.Consumer)
+    @same_options(consumer.Consumer[Key, Value])
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         self.asyncio_client = LendingConsumer(*args, **kwargs)
         self.background = background_loop()
@@ -92,12 +92,12 @@ class Consumer:
         """
         _close_after(self, sys.exception())
 
-    def __iter__(self) -> Iterator[ConsumerRecord]:
+    def __iter__(self) -> Iterator[ConsumerRecord[Key, Value]]:
         """Yield records without end, as `for record in consumer`."""
         # Not a generator, which would end at the first Ctrl-C or error.
         return iter(functools.partial(self.getone, FOR_EVER_MS), None)
 
-    def getone(self, timeout_ms: int | None = None) -> ConsumerRecord:
+    def getone(self, timeout_ms: int | None = None) -> ConsumerRecord[Key, Value]:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
         offer = self.asyncio_client.offer
         try:
@@ -116,7 +116,7 @@ class Consumer:
 
     def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None
-    ) -> dict[TopicPartition, list[ConsumerRecord]]:
+    ) -> dict[TopicPartition, list[ConsumerRecord[Key, Value]]]:
         """Return the available records by partition; wait up to `timeout_ms` for the first one.
 
         Returns at most `max_records`, by default max_poll_records. The dict is empty if no records

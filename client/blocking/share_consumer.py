@@ -5,14 +5,14 @@ import threading
 import weakref
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
-from typing import Any, Self
+from typing import Any, Generic, Self
 
 from ...protocol.topic_partition import TopicPartition
 from .. import share_consumer
 from ..consume.deserializing import error_of
 from ..errors import KafkaError
 from ..options.config import options_of
-from ..record import ShareRecord
+from ..record import Key, ShareRecord, Value
 from .background_loop import background_loop
 from .consumer import FOR_EVER_MS
 from .turn import Turn
@@ -69,10 +69,10 @@ _release = in_loop(_AsyncioShareConsumer.release)
 _acknowledge = in_loop(share_consumer.ShareConsumer.acknowledge)
 
 
-class ShareConsumer:
+class ShareConsumer(Generic[Key, Value]):
     """Reads records as a member of a share group; each thread acknowledges only its own."""
 
-    @same_options(share_consumer.ShareConsumer)
+    @same_options(share_consumer.ShareConsumer[Key, Value])
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         self.asyncio_client = _AsyncioShareConsumer(*args, **kwargs)
         self.background = background_loop()
@@ -90,17 +90,17 @@ class ShareConsumer:
     __exit__ = finishing(share_consumer.ShareConsumer.__aexit__)
     close = finishing(share_consumer.ShareConsumer.close)
 
-    def __iter__(self) -> Iterator[ShareRecord]:
+    def __iter__(self) -> Iterator[ShareRecord[Key, Value]]:
         """Yield records without end; the one at which a loop is left is not accepted implicitly."""
         return iter(functools.partial(self._getone, FOR_EVER_MS, object()), None)
 
-    def getone(self, timeout_ms: int | None = None) -> ShareRecord:
+    def getone(self, timeout_ms: int | None = None) -> ShareRecord[Key, Value]:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
         return self._getone(timeout_ms, None)
 
     def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None
-    ) -> dict[TopicPartition, list[ShareRecord]]:
+    ) -> dict[TopicPartition, list[ShareRecord[Key, Value]]]:
         """Fetch records and return them by partition; wait up to `timeout_ms` for the first one.
 
         Returns at most `max_records`, by default max_poll_records. The dict is empty if no records

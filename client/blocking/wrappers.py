@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, get_origin
 
 from ..errors import ClientNotRunning, KafkaError
 from .background_loop import BackgroundLoop, background_loop
@@ -121,9 +121,9 @@ def finishing(
 def same_options(
     client_class: Callable[P, Any],
 ) -> Callable[[Callable[..., None]], Callable[Concatenate[Any, P], None]]:
-    """Give a constructor the parameters of the asyncio class."""
+    """Give a constructor the parameters of the asyncio class, which may have type arguments."""
 
     def decorate(init: Callable[..., None]) -> Callable[Concatenate[Any, P], None]:
-        return functools.wraps(client_class.__init__)(init)
+        return functools.wraps((get_origin(client_class) or client_class).__init__)(init)
 
     return decorate

@@ -4,9 +4,9 @@ from collections.abc import Callable
 from typing import Any
 
 from ..errors import DeserializationError
-from ..record import ConsumerRecord
+from ..record import ConsumerRecord, Value
 
-Deserializer = Callable[[bytes], Any]
+Deserializer = Callable[[bytes], Value]
 RecordDeserializer = Callable[[ConsumerRecord], ConsumerRecord]
 
 # Twice as fast as the named tuple's own constructor. The type checker does not know its type.

@@ -6,16 +6,17 @@ the connection would be in plaintext, although the program has credentials.
 
 import os
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, get_args
 
 from ...transport.connector import Connector
+from .security_options import SecurityProtocol
 
 if TYPE_CHECKING:
     from ssl import SSLContext
 
     from ...transport.login import Login
 
-PROTOCOLS: Final = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+PROTOCOLS: Final = get_args(SecurityProtocol)
 _TYPES: Final[dict[str, tuple[type, ...]]] = {
     "connector": (Connector,),
     "ssl_context": (object,),

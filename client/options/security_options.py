@@ -4,7 +4,7 @@ No error quotes the value of an option that may be a secret.
 """
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypedDict
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypedDict
 
 from ...protocol.sasl import read_jaas
 
@@ -15,12 +15,14 @@ if TYPE_CHECKING:
     from ...transport.connector import Connector
 
 File: TypeAlias = "str | PathLike[str]"
+SecurityProtocol = Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]
+SaslMechanism = Literal["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
 
 
 class SecurityOptions(TypedDict, total=False):
     """The options of all clients for TLS and SASL, named as in kafka-python."""
 
-    security_protocol: str | None
+    security_protocol: SecurityProtocol | None
     """One of PLAINTEXT (default), SSL, SASL_PLAINTEXT and SASL_SSL; the other options need it."""
     ssl_context: "SSLContext | None"
     """An `ssl.SSLContext`, in place of all other `ssl_` options."""
@@ -48,7 +50,7 @@ class SecurityOptions(TypedDict, total=False):
     """False accepts a certificate for another host."""
     ssl_check_certificate: bool
     """False accepts any server, which then gets the password."""
-    sasl_mechanism: str | None
+    sasl_mechanism: SaslMechanism | None
     """One of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER."""
     sasl_plain_username: str | None
     """The user for PLAIN and SCRAM. `from_config` also reads it from `sasl.jaas.config`."""

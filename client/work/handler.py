@@ -22,11 +22,11 @@ from enum import Enum
 from functools import partial
 from typing import Final, cast
 
-from ..record import ConsumerRecord, ProducerRecord
+from ..record import ConsumerRecord, Key, ProducerRecord, Value
 
 log = logging.getLogger("minikafka.client.worker")
 
-Handler = Callable[[ConsumerRecord], Awaitable[object] | object]
+Handler = Callable[[ConsumerRecord[Key, Value]], Awaitable[object] | object]
 
 ATTEMPT: Final = ContextVar("attempt", default=1)
 LONGEST_PLAIN_DELAY_S: Final = 24 * 3600

@@ -319,6 +319,12 @@ def test_durations_are_parsed_as_in_java(duration, age_s):
     assert time() == (1e9 - age_s) * 1000
 
 
+def test_a_timedelta_starts_that_long_ago():
+    assert reset_time(timedelta(hours=1), lambda: 1e9)() == (1e9 - 3600) * 1000
+    with pytest.raises(ValueError, match="a timedelta of 0 or more"):
+        Consumer("t", auto_offset_reset=timedelta(hours=-1))
+
+
 @pytest.mark.parametrize(
     "option",
     [

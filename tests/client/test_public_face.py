@@ -2,14 +2,15 @@
 
 import ast
 import inspect
-import json
+import pickle
 import re
 import subprocess
 import sys
 from collections.abc import Iterator
 from importlib import import_module
 from pathlib import Path
-from typing import Any
+from typing import Any, get_origin
+from unittest import mock
 
 import pytest
 
@@ -20,12 +21,11 @@ from minikafka.protocol.errors import KafkaError
 
 from ..support.checkout import ROOT
 
-PUBLIC_TYPES = Path(__file__).parent / "public_types.py"
-
 
 @pytest.mark.parametrize("name", minikafka.__all__)
 def test_every_public_name_exists(name):
-    assert getattr(minikafka, name).__name__ == name
+    value = getattr(minikafka, name)
+    assert get_origin(value) or value.__name__ == name
     assert name in dir(minikafka)
 
 
@@ -60,11 +60,42 @@ def test_an_unknown_name_is_an_attribute_error():
         _ = minikafka.Konsumer
 
 
+@pytest.mark.parametrize(
+    ("statement", "remedy"),
+    [
+        ("from minikafka import AIOKafkaProducer", "use minikafka.Producer"),
+        ("from minikafka import KafkaConsumer", "use minikafka.sync.Consumer"),
+        ("from minikafka.errors import TopicAlreadyExistsError", "use TopicAlreadyExists"),
+    ],
+)
+def test_an_import_for_another_library_says_what_to_use(statement, remedy):
+    with pytest.raises(ImportError, match=f"{remedy}$"):
+        exec(statement, {})  # noqa: S102
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "remedy"),
+    [
+        (minikafka.Producer, "stop", "use close"),
+        (minikafka.Consumer, "stop", "use close"),
+        (minikafka.Consumer, "seek_to_committed", "use seek"),
+    ],
+)
+def test_a_method_of_aiokafka_is_missing_and_says_what_to_use(kind, name, remedy):
+    client = kind()
+    with pytest.raises(AttributeError, match=f"{kind.__name__} has no method '{name}': {remedy}"):
+        getattr(client, name)
+    assert name not in dir(client)
+    assert not hasattr(mock.create_autospec(kind), name)
+
+
 def public_objects() -> Iterator[tuple[str, Any]]:
     """Yield every public name, and the public methods of classes."""
     for module in (minikafka, sync, serializers):
         for name in module.__all__:
             thing = getattr(module, name)
+            if get_origin(thing):  # an alias of a type
+                continue
             yield f"{module.__name__}.{name}", thing
             if inspect.isclass(thing):
                 for method, value in inspect.getmembers(thing, inspect.isfunction):
@@ -92,22 +123,6 @@ def test_every_public_function_has_types():
         and inspect.signature(thing).return_annotation is inspect.Signature.empty
     ]
     assert untyped + silent == []
-
-
-@pytest.mark.slow
-def test_a_strict_type_checker_sees_the_types_of_all_clients(tmp_path):
-    (tmp_path / "minikafka").symlink_to(ROOT)
-    program = tmp_path / "program.py"
-    program.write_text(PUBLIC_TYPES.read_text())
-    config = {"include": ["program.py"], "extraPaths": ["."], "typeCheckingMode": "strict"}
-    (tmp_path / "pyrightconfig.json").write_text(json.dumps(config))
-    checker = [sys.executable, "-m", "basedpyright", "--outputjson", "-p", str(tmp_path)]
-    done = subprocess.run(checker, capture_output=True, text=True, timeout=120)
-    found = json.loads(done.stdout)["generalDiagnostics"]
-    complaints = {each["range"]["start"]["line"]: each["message"] for each in found}
-    lines = program.read_text().splitlines()
-    wrong = {number for number, line in enumerate(lines) if line.endswith("# wrong")}
-    assert set(complaints) == wrong, complaints
 
 
 PAGES = (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
@@ -167,6 +182,15 @@ def test_records_cannot_be_changed():
     for each in (metadata, record):
         with pytest.raises(AttributeError):
             each.offset = 6
+
+
+def test_a_typed_record_is_a_plain_tuple():
+    fields = ("t", 0, 5, 1000, 0, "key", 7, (), -1)
+    record = ConsumerRecord[str, int](*fields)
+    assert type(record) is ConsumerRecord
+    assert record == fields == pickle.loads(pickle.dumps(record))  # noqa: S301
+    assert sys.getsizeof(record) == sys.getsizeof(fields)
+    assert minikafka.ProducerRecord("t") == ("t", None, None, None, None, None)
 
 
 @pytest.mark.parametrize("name", errors.__all__)

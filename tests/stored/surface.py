@@ -21,7 +21,7 @@ import re
 from collections.abc import Callable, Iterator
 from pkgutil import resolve_name
 from types import ModuleType
-from typing import Any
+from typing import Any, get_origin
 
 import click
 import django
@@ -34,6 +34,7 @@ from minikafka.cli import main as command_line
 MODULES = (
     "minikafka",
     "minikafka.sync",
+    "minikafka.errors",
     "minikafka.serializers",
     "minikafka.tasks",
     "minikafka.testing",
@@ -100,6 +101,8 @@ def _module(module: ModuleType) -> Surface:
 
 
 def _value(value: Any) -> Surface:
+    if get_origin(value):
+        return {"kind": "alias"}
     if inspect.isclass(value):
         return _class(value)
     if callable(value):

@@ -33,7 +33,9 @@ from minikafka.testing.broker import Broker
 from ...support.waiting import DEADLINE_S, block_until
 from .threads import Interrupt, create, finish, start
 
-TWINS = [(getattr(minikafka, name), getattr(sync, name)) for name in sync.__all__]
+VIEWS = ("Broker", "BrokerTopic", "Partition", "Replica", "Topic")
+"""Only a Cluster creates these, so their constructors may differ."""
+TWINS = [(getattr(minikafka, n), getattr(sync, n)) for n in sync.__all__ if n not in VIEWS]
 
 FOR_THE_WORKER = {
     "hand_over",

@@ -1,8 +1,6 @@
-"""A user's program for a strict type checker (see test_public_face); it never runs.
+"""A program that names no types of keys and values; see test_types.py."""
 
-Each line that ends with `# wrong` must have an error, and no other line may have one.
-"""
-
+import json
 from concurrent.futures import Future
 from datetime import timedelta
 from typing import assert_type
@@ -15,8 +13,11 @@ from minikafka import (
     ElectionType,
     NewTopic,
     Producer,
+    ProducerRecord,
     RecordMetadata,
+    ShareConsumer,
     TopicPartition,
+    Worker,
     sync,
 )
 from minikafka.serializers import json_serializer, utf8_deserializer
@@ -37,8 +38,8 @@ with sync.Producer(linger_ms=5, value_serializer=json_serializer) as producer:
 
 with sync.Consumer("a", "b", key_deserializer=utf8_deserializer) as consumer:
     for record in consumer:
-        assert_type(record, ConsumerRecord)
-    assert_type(consumer.getmany(timeout_ms=5), dict[TopicPartition, list[ConsumerRecord]])
+        assert_type(record, ConsumerRecord[str])
+    assert_type(consumer.getmany(timeout_ms=5), dict[TopicPartition, list[ConsumerRecord[str]]])
     assert_type(consumer.assignment(), set[TopicPartition])
     consumer.pause(("a", 0), TopicPartition("a", 1))
     consumer.seek(("a", 0))  # wrong
@@ -77,11 +78,27 @@ async def asynchronous() -> None:
     Producer(acks="most")  # wrong
 
 
+def handle(record: ConsumerRecord) -> list[ProducerRecord]:
+    """Without deserializers, a key and a value may be used in any way."""
+    return [ProducerRecord("t", record.value.upper()), ProducerRecord("t", key=record.key.decode())]
+
+
+plain = Consumer("t", value_deserializer=lambda data: json.loads(data.decode()))
+worker = Worker(plain, handle)
+Worker(ShareConsumer("t", group_id="g", key_deserializer=bytes.decode), handle).run_forever()
+Worker(Consumer("t"), lambda record: print(record.value["item"]))
+known: list[sync.Consumer] = [sync.Consumer(), sync.Consumer(value_deserializer=json.loads)]
+with_lambda = sync.Producer(value_serializer=lambda value: json.dumps(value).encode())
+with_lambda.send("t", {"item": "pears"}, key=b"k")
+with_lambda.send("t", [1, 2])
+Producer(key_serializer=lambda key: key.encode(), value_serializer=lambda value: value.encode())
+
 mail = Queue("mail")
 
 
 @mail.task
-def welcome(user_id: int, *, urgent: bool = False) -> str: ...
+def welcome(user_id: int, *, urgent: bool = False) -> str:
+    return f"{user_id} {urgent}"
 
 
 @mail.task(max_attempts=3)

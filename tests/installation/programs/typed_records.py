@@ -1,0 +1,89 @@
+"""A program whose serializers give keys and values their types; see test_types.py."""
+
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Any, assert_type
+from uuid import UUID, uuid4
+
+from pydantic import BaseModel
+
+from minikafka import Consumer, ConsumerRecord, ShareConsumer, ShareRecord, Worker, sync
+from minikafka.serializers import (
+    json_deserializer_for,
+    json_serializer_for,
+    utf8_deserializer,
+)
+
+
+@dataclass
+class Order:
+    id: UUID
+    total: Decimal
+
+
+class Customer(BaseModel):
+    name: str
+
+
+order, customer = Order(uuid4(), Decimal(5)), Customer(name="Alice")
+write, read = json_serializer_for(Order), json_deserializer_for(Order)
+
+
+def blocking_consumers() -> None:
+    with sync.Consumer("t", key_deserializer=utf8_deserializer, value_deserializer=read) as each:
+        for record in each:
+            assert_type(record, ConsumerRecord[str, Order])
+            assert_type(record.value.total, Decimal)
+            print(record.value.totl)  # wrong
+            each.commit(record)
+        for records in each.getmany().values():
+            assert_type(records[0].value, Order)
+        print(each.getone().key + 1)  # wrong
+    with sync.ShareConsumer("t", group_id="g", value_deserializer=read) as shared:
+        for share in shared:
+            assert_type(share, ShareRecord[Any, Order])
+            shared.acknowledge(share)
+        for shares in shared.getmany().values():
+            assert_type(shares[0].value, Order)
+        print(shared.getone().value.name)  # wrong
+
+
+async def asyncio_consumers() -> None:
+    async with Consumer("t", value_deserializer=json_deserializer_for(Customer)) as consumer:
+        async for record in consumer:
+            assert_type(record.value.name, str)
+        for records in (await consumer.getmany()).values():
+            assert_type(records[0].value, Customer)
+        print((await consumer.getone()).value.total)  # wrong
+    async with ShareConsumer("t", group_id="g", value_deserializer=read) as shared:
+        async for share in shared:
+            assert_type(share.value, Order)
+            assert_type(share.delivery_count, int)
+        for shares in (await shared.getmany()).values():
+            assert_type(shares[0].value, Order)
+        print((await shared.getone()).value.name)  # wrong
+
+
+def other_types() -> None:
+    lists = sync.Consumer("t", value_deserializer=json_deserializer_for(list[UUID]))
+    assert_type(lists.getone().value, list[UUID])
+    compacted = sync.Consumer("t", value_deserializer=json_deserializer_for(Order | None))
+    print(compacted.getone().value.total)  # wrong
+    sync.Consumer("t", value_deserializer=write)  # wrong
+
+
+def ship(record: ConsumerRecord[Any, Order]) -> None: ...
+
+
+async def greet(record: ConsumerRecord[Any, Customer]) -> None: ...
+
+
+async def workers() -> None:
+    orders = Consumer("t", group_id="g", value_deserializer=read)
+    shared = ShareConsumer("t", group_id="g", value_deserializer=read)
+    async with Worker(orders, ship) as worker:
+        assert_type(worker, Worker[Any, Order])
+    Worker(shared, ship)
+    Worker(orders, lambda record: assert_type(record.value, Order))
+    Worker(orders, greet)  # wrong
+    Worker(shared, greet)  # wrong
