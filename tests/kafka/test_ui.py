@@ -36,7 +36,7 @@ async def test_the_page_shows_a_cluster_of_apache_kafka(apache_kafka):
     async with Consumer(
         TOPIC, group_id="ui", bootstrap_servers=bootstrap, auto_offset_reset="earliest"
     ) as consumer:
-        await consumer.getone()
+        await consumer.commit(await consumer.getone())
     async with open_page(bootstrap) as page:
         cluster = await page.get("/api/cluster")
         assert (cluster["is_minikafka"], cluster["controller_id"]) == (False, 1)

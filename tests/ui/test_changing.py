@@ -48,7 +48,7 @@ async def test_offsets_of_a_group_are_reset(page, shared_broker):
     async with Consumer(
         "read", group_id="readers", bootstrap_servers=bootstrap, auto_offset_reset="earliest"
     ) as consumer:
-        await consumer.getone()
+        await consumer.commit(await consumer.getone())
         group = await page.get("/api/groups/readers")
         (member,) = group["members"]
         assert member["assignment"] == [["read", 0]]
