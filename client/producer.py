@@ -428,7 +428,7 @@ class Producer(Client["Running"]):
         *,
         keys: Iterable[Any] | None = None,
     ) -> list[Delivery]:
-        """Send values in order, faster than `send` can; return their deliveries in order.
+        """Send values in order, a batch at a time; return their deliveries in order.
 
         `key` is for all records, and `keys` has one for each. If a record raises one of the errors
         of `send`, the earlier ones are sent, and the later ones are not.

@@ -95,7 +95,9 @@ class Mailbox:
             self._running.append_all(records, self._on_span)
         else:
             self._refuse(records, self._running.sender.refusal)
-        self._size_bytes -= room_for(records)
+        # A call between reading and writing the total would let another thread change it.
+        size_bytes = room_for(records)
+        self._size_bytes = self._size_bytes - size_bytes if self._records else 0
 
     def _refuse(self, records: list[Encoded], error: BaseException) -> None:
         batch = BatchDelivery(records[0][2], -1)

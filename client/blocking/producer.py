@@ -223,19 +223,23 @@ class Producer:
         """Take a step that may call the program's functions, while no other thread does so."""
         if (turn := self._turn) is None:
             return step(known, record, future)
-        limit_ms = self.asyncio_client.max_block_ms
         try:  # This includes `acquire`, because Ctrl-C can come as soon as that returns.
-            if not turn.acquire(True, min(limit_ms / 1000, threading.TIMEOUT_MAX)):
-                raise KafkaTimeout(
-                    f"another thread has been in `send` for max_block_ms={limit_ms}: the buffer "
-                    "is full, or a serializer or partitioner waits for a lock"
-                )
+            if not turn.acquire(False):
+                self._wait_for(turn)
             return step(known, record, future)
         finally:
             try:  # noqa: SIM105 - Ctrl-C can interrupt the code of `suppress`
                 turn.release()
             except RuntimeError:
                 pass  # This thread has not got the lock.
+
+    def _wait_for(self, turn: "threading.RLock") -> None:
+        limit_ms = self.asyncio_client.max_block_ms
+        if not turn.acquire(True, min(limit_ms / 1000, threading.TIMEOUT_MAX)):
+            raise KafkaTimeout(
+                f"another thread has been in `send` for max_block_ms={limit_ms}: the buffer is "
+                "full, or a serializer or partitioner waits for a lock"
+            )
 
     def _post(
         self, known: TopicInfo, arguments: producer.Arguments, future: RecordFuture

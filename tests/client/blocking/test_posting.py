@@ -183,6 +183,33 @@ def test_the_wait_for_the_serializer_of_another_thread_has_a_limit(leader):
     assert values_of(leader) == [b"0", b"1"]
 
 
+def test_a_record_that_is_posted_while_the_loop_takes_others_stays_counted(leader, monkeypatch):
+    def post_meanwhile(records):
+        monkeypatch.undo()
+        assert can_post(producer)
+        return posting.room_for(records)
+
+    with producer_of(leader) as producer:
+        monkeypatch.setattr(posting, "room_for", post_meanwhile)
+        producer.send("t", b"v")
+        block_until(lambda: posting.room_for is not post_meanwhile)
+        producer.flush()
+        assert producer.asyncio_client.mailbox._size_bytes == 0
+
+
+def test_an_interrupted_serializer_sends_nothing_and_leaves_the_turn_to_others(leader):
+    def serialize(value):
+        if value == b"interrupted":
+            raise Interrupt
+        return value
+
+    with producer_of(leader, value_serializer=serialize) as producer, ThreadPoolExecutor(1) as pool:
+        with pytest.raises(Interrupt):
+            producer.send_many("t", [b"0", b"interrupted", b"unsent"])
+        pool.submit(producer.send, "t", b"1").result(DEADLINE_S)
+    assert values_of(leader) == [b"0", b"1"]
+
+
 def test_many_records_share_one_wake_up(leader):
     with producer_of(leader) as producer:
         mailbox, wake_ups = producer.asyncio_client.mailbox, []
