@@ -367,6 +367,7 @@ class BatchBuilder:
         for record in records:
             content = record[1]
             if len(buffer) + len(content) > max_bytes and count > first_count:
+                self._buffer = bytearray(buffer)  # A copy has no spare memory for growth.
                 break
             if (timestamp := record[0]) != last:
                 last, start = timestamp, b"\0" + varint[timestamp - self._base_timestamp]

@@ -73,7 +73,8 @@ class RecordFuture(Future[RecordMetadata]):
         if outcome is None or state is not vars(plain):
             self.tell_batch()
         # Each use begins with the lock. As it comes last, all this is repeated after Ctrl-C.
-        fields["_condition"] = state["_condition"]
+        fields.setdefault("_condition", state["_condition"])
+        fields.pop("_initial", None)
 
     def _outcome(self) -> tuple[BatchDelivery, int] | None:
         """Return the record's batch and its index there, if that batch is finished."""
