@@ -34,7 +34,9 @@ from functools import partial
 from itertools import repeat
 from random import Random
 from types import TracebackType
-from typing import Any, Final, Literal, Self, Unpack
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, Unpack
+
+from typing_extensions import TypeVar
 
 from ..protocol.compression import CompressionType
 from ..protocol.errors import ErrorCode, KafkaError
@@ -45,6 +47,7 @@ from .client import Client
 from .delay import steps as delay_steps
 from .delay.topic import DelayTopics
 from .errors import ClientNotRunning, KafkaTimeout, ProducerFenced
+from .foreign_methods import ForeignMethod
 from .group.offsets import GroupMetadata, Offsets, committable
 from .lifecycle.lifetime import END_S
 from .lifecycle.process_end import sigterm
@@ -79,10 +82,13 @@ from .record import ConsumerRecord, RecordMetadata
 
 log = logging.getLogger(__name__)
 
+# Without the bound, pyright takes the parameter of a lambda for an `object`.
+Key = TypeVar("Key", bound=Any, contravariant=True, default=Any)
+Value = TypeVar("Value", bound=Any, contravariant=True, default=Any)
 Headers = Mapping[str, bytes | None] | Sequence[RecordHeader]
 CompressionName = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 Acks = Literal["all", -1, 0, 1]
-Serializer = Callable[[Any], bytes | None]
+Serializer = Callable[[Value], bytes | None]
 OnSpan = Callable[[Span], object]
 Arguments = tuple[str, Any, Any, Headers | None, int | None, int | None]
 """The arguments of `send`, as in a ProducerRecord."""
@@ -96,11 +102,15 @@ MAX_TIMESTAMP_MS: Final = 2**63 - 1
 _WRONG_TYPE: Final = (TypeError, ValueError, AttributeError, OverflowError)
 
 
-class Producer(Client["Running"]):
+class Producer(Client["Running"], Generic[Key, Value]):
     """Writes records; one per program is enough, since all tasks of its event loop can share it."""
 
     _FAILED_ABORT_LEVEL = logging.WARNING
     """A worker's own producers log less: the user has opened no transaction, and need not act."""
+
+    if not TYPE_CHECKING:
+        create_batch = ForeignMethod("use send_many()")
+        send_batch = ForeignMethod("use send_many()")
 
     @suggest_keywords
     def __init__(
@@ -117,8 +127,8 @@ class Producer(Client["Running"]):
         buffer_memory_bytes: int = BUFFER_MEMORY_BYTES,
         max_request_bytes: int = MAX_REQUEST_BYTES,
         partitioner: PartitionerName | PartitionFunction = "murmur2",
-        key_serializer: Serializer | None = None,
-        value_serializer: Serializer | None = None,
+        key_serializer: Serializer[Key] | None = None,
+        value_serializer: Serializer[Value] | None = None,
         transactional_id: str | None = None,
         transaction_timeout_ms: int = 60_000,
         max_block_ms: int = 60_000,
@@ -336,8 +346,8 @@ class Producer(Client["Running"]):
     async def send(
         self,
         topic: str,
-        value: Any = None,
-        key: Any = None,
+        value: Value | None = None,
+        key: Key | None = None,
         headers: Headers | None = None,
         partition: int | None = None,
         timestamp_ms: int | None = None,
@@ -369,10 +379,12 @@ class Producer(Client["Running"]):
             self._lifetime.check_loop()
             known = await running.side_topics.wait_for(topic, self._max_block_ms)
             running = self._require_accepting()
+        raw_key: Any = key
+        raw_value: Any = value
         if self._serializes:
-            key, value = self._serialize(key, value)
-        if type(value) not in PLAIN_TYPES or type(key) not in PLAIN_TYPES:
-            key, value = _as_bytes(topic, key, value)
+            raw_key, raw_value = self._serialize(raw_key, raw_value)
+        if type(raw_value) not in PLAIN_TYPES or type(raw_key) not in PLAIN_TYPES:
+            raw_key, raw_value = _as_bytes(topic, raw_key, raw_value)
         if timestamp_ms is None:
             timestamp_ms = int(self._wall_clock() * 1000)
         else:
@@ -383,20 +395,20 @@ class Producer(Client["Running"]):
         try:
             if partition is None:
                 count = len(known.partitions)
-                partition = self._partitioner.partition(topic, key, count, known.available)
+                partition = self._partitioner.partition(topic, raw_key, count, known.available)
             pairs = header_pairs(headers) if headers else ()
             if running.waiting:
                 result, batch = NO_ROOM, None  # Earlier calls come first.
             else:
                 result, batch = running.append(
-                    topic, partition, timestamp_ms, key, value, pairs, running.now_ms
+                    topic, partition, timestamp_ms, raw_key, raw_value, pairs, running.now_ms
                 )
         except _WRONG_TYPE as error:
             if partition is None and isinstance(self._partitioner, FunctionPartitioner):
                 raise  # an error of the user's function
-            raise _wrong_type(topic, key, value, error) from error
+            raise _wrong_type(topic, raw_key, raw_value, error) from error
         if batch is None:
-            content = self._content(topic, partition, key, value, pairs)
+            content = self._content(topic, partition, raw_key, raw_value, pairs)
             span = await self._append_one((timestamp_ms, content, topic, partition, None))
             return span.delivery()
         delivery = Delivery(batch.delivery, batch.builder.record_count - 1)
@@ -410,8 +422,8 @@ class Producer(Client["Running"]):
     async def send_and_wait(
         self,
         topic: str,
-        value: Any = None,
-        key: Any = None,
+        value: Value | None = None,
+        key: Key | None = None,
         headers: Headers | None = None,
         partition: int | None = None,
         timestamp_ms: int | None = None,
@@ -422,11 +434,11 @@ class Producer(Client["Running"]):
     async def send_many(
         self,
         topic: str,
-        values: Iterable[Any],
-        key: Any = None,
+        values: Iterable[Value | None],
+        key: Key | None = None,
         partition: int | None = None,
         *,
-        keys: Iterable[Any] | None = None,
+        keys: Iterable[Key | None] | None = None,
     ) -> list[Delivery]:
         """Send values in order, a batch at a time; return their deliveries in order.
 
@@ -446,8 +458,8 @@ class Producer(Client["Running"]):
     async def send_later(
         self,
         topic: str,
-        value: Any = None,
-        key: Any = None,
+        value: Value | None = None,
+        key: Key | None = None,
         headers: Headers | None = None,
         partition: int | None = None,
         *,

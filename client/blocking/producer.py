@@ -7,13 +7,14 @@ import threading
 from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping
 from concurrent.futures import Future
 from datetime import datetime, timedelta
-from typing import Any, Concatenate, Self
+from typing import Any, Concatenate, Generic, Self
 
 from .. import producer
 from ..errors import KafkaTimeout
 from ..lifecycle.process_end import sigterm
 from ..network.metadata import TopicInfo
 from ..options.config import options_of
+from ..producer import Key, Value
 from ..record import RecordMetadata
 from .background_loop import background_loop, end_process
 from .posting import PostingProducer
@@ -62,10 +63,10 @@ def closing(
     return run
 
 
-class Producer:
+class Producer(Generic[Key, Value]):
     """Writes records; one per program is enough, since all threads can share it."""
 
-    @same_options(producer.Producer)
+    @same_options(producer.Producer[Key, Value])
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         self.asyncio_client = PostingProducer(*args, **kwargs)
         self.background = background_loop()
@@ -95,8 +96,8 @@ class Producer:
     def send(
         self,
         topic: str,
-        value: Any = None,
-        key: Any = None,
+        value: Value | None = None,
+        key: Key | None = None,
         headers: producer.Headers | None = None,
         partition: int | None = None,
         timestamp_ms: int | None = None,
@@ -115,8 +116,8 @@ class Producer:
     def send_and_wait(
         self,
         topic: str,
-        value: Any = None,
-        key: Any = None,
+        value: Value | None = None,
+        key: Key | None = None,
         headers: producer.Headers | None = None,
         partition: int | None = None,
         timestamp_ms: int | None = None,
@@ -128,11 +129,11 @@ class Producer:
     def send_many(
         self,
         topic: str,
-        values: Iterable[Any],
-        key: Any = None,
+        values: Iterable[Value | None],
+        key: Key | None = None,
         partition: int | None = None,
         *,
-        keys: Iterable[Any] | None = None,
+        keys: Iterable[Key | None] | None = None,
     ) -> list[Future[RecordMetadata]]:
         """Send values in order, and return their futures; see `minikafka.Producer.send_many`."""
         records = producer.many_arguments(topic, list(values), key, partition, keys)
@@ -144,8 +145,8 @@ class Producer:
     def send_later(
         self,
         topic: str,
-        value: Any = None,
-        key: Any = None,
+        value: Value | None = None,
+        key: Key | None = None,
         headers: producer.Headers | None = None,
         partition: int | None = None,
         *,

@@ -7,11 +7,12 @@ from uuid import UUID, uuid4
 
 from pydantic import BaseModel
 
-from minikafka import Consumer, ConsumerRecord, ShareConsumer, ShareRecord, Worker, sync
+from minikafka import Consumer, ConsumerRecord, Producer, ShareConsumer, ShareRecord, Worker, sync
 from minikafka.serializers import (
     json_deserializer_for,
     json_serializer_for,
     utf8_deserializer,
+    utf8_serializer,
 )
 
 
@@ -27,6 +28,30 @@ class Customer(BaseModel):
 
 order, customer = Order(uuid4(), Decimal(5)), Customer(name="Alice")
 write, read = json_serializer_for(Order), json_deserializer_for(Order)
+
+
+def blocking_producer() -> None:
+    with sync.Producer(key_serializer=utf8_serializer, value_serializer=write) as producer:
+        assert_type(producer, sync.Producer[str, Order])
+        producer.send("orders", order, key="alice")
+        producer.send("orders", None, key="alice")
+        producer.send_many("orders", [order, None], keys=["alice", "bob"])
+        producer.send("orders", customer)  # wrong
+        producer.send("orders", order, key=b"alice")  # wrong
+        producer.send_and_wait("orders", {"total": 5})  # wrong
+        producer.send_many("orders", [customer])  # wrong
+        producer.send_many("orders", [order], keys=[7])  # wrong
+        producer.send_later("orders", customer, delay_s=5)  # wrong
+
+
+async def asyncio_producer() -> None:
+    async with Producer(key_serializer=str.encode, value_serializer=write) as producer:
+        await producer.send("orders", order, key="alice")
+        await producer.send("orders", customer)  # wrong
+        await producer.send("orders", order, key=7)  # wrong
+        await producer.send_and_wait("orders", b"bytes")  # wrong
+        await producer.send_many("orders", [customer])  # wrong
+        await producer.send_later("orders", customer, delay_s=5)  # wrong
 
 
 def blocking_consumers() -> None:

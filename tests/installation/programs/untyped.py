@@ -91,7 +91,9 @@ known: list[sync.Consumer] = [sync.Consumer(), sync.Consumer(value_deserializer=
 with_lambda = sync.Producer(value_serializer=lambda value: json.dumps(value).encode())
 with_lambda.send("t", {"item": "pears"}, key=b"k")
 with_lambda.send("t", [1, 2])
-Producer(key_serializer=lambda key: key.encode(), value_serializer=lambda value: value.encode())
+texts = sync.Producer(key_serializer=lambda key: key.encode(), value_serializer=lambda v: v.dump())
+texts.send("t", object(), key="k")
+Producer(key_serializer=lambda key: key.encode(), value_serializer=lambda value: value["data"])
 
 mail = Queue("mail")
 
