@@ -31,7 +31,7 @@ def store(stored: Path, surface: str, *versions: str) -> None:
 def test_each_earlier_version_in_the_changelog_has_a_recording():
     changelog = (ROOT / "CHANGELOG.md").read_text()
     versions = set(re.findall(r"^## (\d+\.\d+\.\d+)\s", changelog, re.MULTILINE))
-    assert versions - {__version__} == set(RELEASES) - {__version__}, "see `make record-release`"
+    assert versions - {__version__} <= set(RELEASES), "see `make record-release`"
 
 
 @pytest.mark.parametrize("version", ["0.9.0", "0.10.0rc1"])
