@@ -7,7 +7,7 @@
 
 FROM docker.io/library/python:3.13-slim AS build
 COPY . /source
-RUN /source/container/install
+RUN /source/cli/container/image/install
 
 FROM docker.io/library/python:3.13-slim
 # The base image has no bytecode, and the user cannot write any: each process would compile its imports.

@@ -12,6 +12,7 @@ node/          runs nodes and clusters
 records/       writes and reads records
 work/          runs a worker, and manages its dead letters
 admin/         manages topics, groups, transactions, users and ACLs
+copying/       copies topics and task queues to another cluster, for `topic copy`
 inspect/       describes and checks a cluster
 log/           reads and repairs the files of a node
 container/     starts a node in a container, in place of Apache Kafka's image

@@ -1,5 +1,11 @@
 """What nodes, workers and other servers need to run on a machine, and to report on themselves.
 
+addresses     addresses as text, and whether they are local
+localhost     finds another program that would get the clients of localhost
+descriptors   divides the limit of file descriptors between sockets and files
+http_server   a small HTTP server, for metrics, the test kit and the Schema Registry
+page_server   serves metrics and health checks over HTTP
+side_server   runs the web UI or the Schema Registry beside a node
 durations     how long repeated operations took
 exposition    Prometheus' text format
 layout        the voters and directories of a cluster on one machine
@@ -8,5 +14,6 @@ printable     escapes control characters in names that clients chose
 shell_command builds the commands that messages suggest
 interpreter   the variables with which a child process finds the same Python and packages
 installation  finds optional packages, and names the command that installs them
-system        everything that differs between operating systems
+text_files/   reads the files that users write: settings, passwords and certificates
+system/       everything that differs between operating systems
 """

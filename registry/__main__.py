@@ -4,7 +4,7 @@ import logging
 import socket
 from typing import Any
 
-from ..transport.side_server import run_child
+from ..hosting.side_server import run_child
 from .server import serve
 from .settings import Identity, Settings
 

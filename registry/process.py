@@ -1,6 +1,6 @@
-"""Runs the registry in a process of its own, beside the nodes; see `transport/side_server.py`."""
+"""Runs the registry in a process of its own, beside the nodes; see `hosting/side_server.py`."""
 
-from ..transport.side_server import ServerProcess
+from ..hosting.side_server import ServerProcess
 from .settings import Listener, Settings
 
 

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 from typing import Any, Final
 
-from ..transport import text_encoding
+from ..hosting.text_files import text_encoding
 from .formats import json_text
 from .formats.parsing import MAX_SCHEMA_CHARACTERS, check_limits, short_errors
 from .schema import AVRO, JSON, PROTOBUF, Schema, schema_of

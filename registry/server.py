@@ -21,8 +21,8 @@ from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import parse_qsl, unquote
 
-from ..transport.addresses import is_loopback, is_name, without_port
-from ..transport.http_server import HttpServer, Limits, Request, Response
+from ..hosting.addresses import is_loopback, is_name, without_port
+from ..hosting.http_server import HttpServer, Limits, Request, Response
 from .errors import Code, RegistryError
 from .parsers import Parsers
 from .routes import Call, Text, find_route

@@ -8,17 +8,17 @@ from typing import Final, NamedTuple
 
 from ..client.options.security import connector_of
 from ..client.options.security_options import security_options_of
-from ..transport.addresses import (
+from ..hosting.addresses import (
     EVERY_INTERFACE,
     IPV4_LOOPBACK,
     IPV6_LOOPBACK,
     format_address,
     is_loopback,
 )
+from ..hosting.localhost import localhost_conflict
+from ..hosting.side_server import CannotServe, host_in_url, listen, parse_address
+from ..hosting.text_files.pem import blocks, load_identity, read_pem
 from ..transport.connector import Connector
-from ..transport.localhost import localhost_conflict
-from ..transport.pem import blocks, load_identity, read_pem
-from ..transport.side_server import CannotServe, host_in_url, listen, parse_address
 from .formats.parsing import missing_packages
 
 NAME: Final = "the Schema Registry"

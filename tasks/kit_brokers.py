@@ -8,7 +8,7 @@ import threading
 from collections.abc import Iterable
 from typing import Final
 
-from ..transport.addresses import Address, is_loopback
+from ..hosting.addresses import Address, is_loopback
 
 VARIABLE: Final = "_MINIKAFKA_KIT_PORTS"
 

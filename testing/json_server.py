@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus
 from typing import Any, Final, TypeAlias, TypeVar, cast
 
-from ..transport.http_server import HttpServer, Limits, Request, Response
+from ..hosting.http_server import HttpServer, Limits, Request, Response
 
 HOST: Final = "127.0.0.1"
 LIMITS: Final = Limits(head_bytes=64 << 10, body_bytes=1 << 20)

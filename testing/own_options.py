@@ -11,7 +11,7 @@ reads them here, and refuses those that would have no effect.
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from ..transport.addresses import host_and_port
+from ..hosting.addresses import host_and_port
 from .ports import HOST
 
 NAMES: Final = ("node.id", "listen", "controller.listen", "data.dir")

@@ -14,8 +14,8 @@ from collections.abc import Sequence
 
 from ..hosting.layout import HOST as HOST
 from ..hosting.layout import why_unavailable as why_unavailable
+from ..hosting.localhost import localhost_conflict
 from ..hosting.system.sockets import CAN_RESERVE_PORTS, reuse_address
-from ..transport.localhost import localhost_conflict
 from .notices import warn
 
 

@@ -9,9 +9,9 @@ Its schemas are in the topic `_schemas`, so they follow `reset`, `snapshot` and 
 from contextlib import ExitStack
 from typing import Self
 
+from ..hosting.side_server import CannotServe
 from ..registry.process import RegistryProcess
 from ..registry.settings import Identity, Listener, Settings
-from ..transport.side_server import CannotServe
 from .broker import SECURE, Broker, BrokerFailed
 from .cluster import Cluster
 from .kafka import Kafka

@@ -48,7 +48,6 @@ PACKAGES = (
     "protocol",
     "transport",
     "hosting",
-    "copying",
     "broker",
     "client",
     "cli",
@@ -530,7 +529,7 @@ def test_every_dependency_has_a_decision():
 @pytest.mark.parametrize("readme", ["README.md", "README.ko.md"])
 def test_the_readme_lists_the_top_folders(readme: str):
     listed = re.findall(r"^\| `(\w+)/` \|", text(ROOT / readme), re.MULTILINE)
-    assert sorted(listed) == sorted({*PACKAGES, *OTHER_CODE, "container", "docs"})
+    assert sorted(listed) == sorted({*PACKAGES, *OTHER_CODE, "docs"})
 
 
 def test_the_change_log_has_this_version():

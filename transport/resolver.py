@@ -19,8 +19,8 @@ import math
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, Final, Self
 
+from ..hosting.addresses import Address, is_name
 from ..hosting.system.names import addresses_in, is_temporary, start_look_up
-from .addresses import Address, is_name
 
 LATE_S: Final = 0.25
 """How long a look-up may take before the remembered addresses are used."""

@@ -26,12 +26,12 @@ from pathlib import Path
 from typing import Final
 
 from ..client.work.runners import Threads
+from ..hosting.side_server import CannotServe
 from ..sync import Consumer
 from ..tasks import Queue, QueueWorker
 from ..testing.broker import HOST
 from ..testing.broker import Broker as BrokerProcess
 from ..testing.cluster import Cluster
-from ..transport.side_server import CannotServe
 from ..ui.guard import URL_VARIABLE
 from ..ui.listener import Listener
 from ..ui.process import UiProcess

@@ -5,7 +5,7 @@ from typing import Any
 
 from ..client.options.security import connector_of
 from ..client.options.security_options import security_options_of
-from ..transport.side_server import run_child
+from ..hosting.side_server import run_child
 from .server import Settings, serve
 
 

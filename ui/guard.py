@@ -23,7 +23,7 @@ from collections.abc import Collection, Mapping
 from ipaddress import ip_address
 from typing import Final
 
-from ..transport.addresses import without_port
+from ..hosting.addresses import without_port
 
 TOKEN_HEADER: Final = "X-Minikafka-Token"
 URL_VARIABLE: Final = "MINIKAFKA_UI_URL"

@@ -10,9 +10,9 @@ import re
 import secrets
 from typing import Final
 
+from ..hosting.addresses import format_address, is_loopback
 from ..hosting.installation import how_to_install
-from ..transport.addresses import format_address, is_loopback
-from ..transport.side_server import CannotServe, host_in_url, listen, parse_address
+from ..hosting.side_server import CannotServe, host_in_url, listen, parse_address
 from .guard import URL_VARIABLE
 
 TOKEN_BYTES: Final = 18

@@ -1,8 +1,8 @@
-"""Runs the web UI in a process of its own, beside the nodes; see `transport/side_server.py`."""
+"""Runs the web UI in a process of its own, beside the nodes; see `hosting/side_server.py`."""
 
 from collections.abc import Mapping
 
-from ..transport.side_server import ServerProcess
+from ..hosting.side_server import ServerProcess
 from .listener import Listener
 
 

@@ -75,11 +75,11 @@ from aiohttp import ClientError, ClientSession, ClientTimeout, web
 
 from ..client.admin import ConfigResource
 from ..client.errors import AuthenticationFailed, CannotConnect, KafkaError, KafkaTimeout
+from ..hosting.page_server import PROMETHEUS_TEXT
 from ..protocol.errors import ErrorCode
 from ..registry.decoding import Decoder
 from ..registry.formats.parsing import missing_packages
 from ..transport.connector import PLAINTEXT, Connector
-from ..transport.page_server import PROMETHEUS_TEXT
 from .changing import ClusterChanger
 from .chapters import chapter_page, chapter_picture
 from .experiments import FIRST_MEMBERS, Experiments

@@ -25,7 +25,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
-from ...transport.addresses import (
+from ...hosting.addresses import (
     EVERY_INTERFACE,
     IPV4_LOOPBACK,
     IPV6_LOOPBACK,

@@ -18,13 +18,13 @@ from dataclasses import field, replace
 from functools import cache
 from typing import Any, NamedTuple
 
+from ...hosting.addresses import Address, host_and_port
 from ...protocol.compression import (
     GZIP_DEFAULT_LEVEL,
     LZ4_DEFAULT_LEVEL,
     ZSTD_DEFAULT_LEVEL,
 )
 from ...protocol.lazy_dataclass import dataclass
-from ...transport.addresses import Address, host_and_port
 from .options import (
     ConfigError,
     Form,

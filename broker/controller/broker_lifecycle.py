@@ -27,6 +27,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ...hosting.addresses import format_address
 from ...protocol.control import (
     AlterPartition,
     AutoCreateTopics,
@@ -43,7 +44,6 @@ from ...protocol.control import (
     ReserveProducerIds,
 )
 from ...protocol.errors import ErrorCode
-from ...transport.addresses import format_address
 from ..coordinator.registry import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from ..metadata.image import BrokerImage, Image
 from ..metadata.live_config import LiveConfig

@@ -24,11 +24,11 @@ from dataclasses import replace
 from random import Random
 from typing import TYPE_CHECKING, Any
 
+from ...hosting.addresses import Address
 from ...protocol.control import Batches, ReadBatches, Refused, VoterAddress, Voters, WhoVotes
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record as LogRecord
-from ...transport.addresses import Address
 from ...transport.timeouts import wait_in_steps
 from ..log import checkpoints
 from ..log.files import CorruptLog, Files, OutOfDescriptors, StorageError

@@ -14,6 +14,7 @@ lets other requests proceed after each resource, and describes a repeated resour
 import asyncio
 from os.path import abspath
 
+from ...hosting.addresses import format_address
 from ...protocol.api.describe_configs import (
     ConfigResourceType,
     DescribeConfigsRequest,
@@ -24,7 +25,6 @@ from ...protocol.api.describe_configs import (
 )
 from ...protocol.errors import ErrorCode, Refusal
 from ...protocol.topic_names import refuse_topic_name
-from ...transport.addresses import format_address
 from ..config.addresses import client_listeners, security_protocol
 from ..config.broker import BrokerFacts
 from ..config.options import shown

@@ -10,9 +10,9 @@ from collections import Counter, OrderedDict
 from collections.abc import Mapping
 from dataclasses import field, fields, replace
 
+from ...hosting.addresses import Address
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.records import Record as LogRecord
-from ...transport.addresses import Address
 from ..raft.messages import NO_NODE, UnknownRecord
 from ..raft.records import (
     ClusterCreated,

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import Any
 
+from ...hosting.addresses import Address
 from ...protocol.acls import Acl, AclOperation, AclPermission, PatternType, ResourceType
-from ...transport.addresses import Address
 from ..raft.messages import NO_NODE, UnknownRecord
 from ..raft.records import (
     ClusterCreated,

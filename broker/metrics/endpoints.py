@@ -12,10 +12,10 @@ import asyncio
 from http import HTTPStatus
 from typing import Final
 
-from ...transport.addresses import Address
+from ...hosting.addresses import Address
+from ...hosting.http_server import Response
+from ...hosting.page_server import PROMETHEUS_TEXT, PageServer
 from ...transport.connector import Connector
-from ...transport.http_server import Response
-from ...transport.page_server import PROMETHEUS_TEXT, PageServer
 from ..network.server import Server
 from .node_metrics import SHUTTING_DOWN, NodeMetrics
 from .request_times import RequestTimes

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Final, TypeVar
 
+from ...hosting.addresses import Address
 from ...protocol.api.fetch import (
     FetchRequest,
     FetchRequestPartition,
@@ -25,7 +26,6 @@ from ...protocol.api.list_offsets import (
     ListOffsetsResponse,
 )
 from ...protocol.batch import read_header
-from ...transport.addresses import Address
 from ...transport.connector import PLAINTEXT, Connector
 from ..log.topic_partition import TopicPartition
 from ..metadata.image import Image

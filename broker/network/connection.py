@@ -23,11 +23,11 @@ from functools import partial
 from struct import error as struct_error
 from typing import TYPE_CHECKING, Any, cast
 
+from ...hosting.descriptors import first_refused_descriptor
 from ...hosting.system.sockets import SOCKETS_ARE_FILES
 from ...protocol.api import ApiKey, api_name
 from ...protocol.header import REQUEST_START, RequestStart, decode_client_id, decode_request_start
 from ...protocol.primitives import ProtocolError
-from ...transport.descriptors import first_refused_descriptor
 from ...transport.framing import FrameBuffers, FrameReceiver
 from ...transport.send_buffer import Chunk, SendBuffer, SocketSendBuffer, TransportSendBuffer
 from ..requests.api import RECORDS, SMALL_REQUEST_BYTES

@@ -30,6 +30,7 @@ from dataclasses import field
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from ...hosting.descriptors import first_refused_descriptor
 from ...protocol.control import (
     MAX_ELEMENTS,
     MAX_EVENT_BYTES,
@@ -71,7 +72,6 @@ from ...protocol.control_frame import (
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
 from ...protocol.primitives import ProtocolError
-from ...transport.descriptors import first_refused_descriptor
 from ..controller.controller import MAX_DECISION_MS, Controller
 from ..log.files import CorruptLog, StorageError
 from ..log.segment import Segment as LogSegment

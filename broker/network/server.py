@@ -13,11 +13,11 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
+from ...hosting.addresses import EVERY_INTERFACE, IPV4_LOOPBACK, IPV6_LOOPBACK, Address
+from ...hosting.descriptors import first_refused_descriptor
+from ...hosting.localhost import localhost_conflict
 from ...hosting.system.sockets import closed_peers
-from ...transport.addresses import EVERY_INTERFACE, IPV4_LOOPBACK, IPV6_LOOPBACK, Address
-from ...transport.descriptors import first_refused_descriptor
 from ...transport.framing import FrameBuffers
-from ...transport.localhost import localhost_conflict
 from ..config.addresses import (
     PLAINTEXT,
     adds_ipv6_loopback,

@@ -22,6 +22,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from random import Random
 
+from ...hosting.addresses import Address
 from ...protocol.control import (
     AlteredPartitions,
     AlterPartition,
@@ -34,7 +35,6 @@ from ...protocol.control import (
     SupportedFeature,
 )
 from ...protocol.errors import ErrorCode
-from ...transport.addresses import Address
 from ...transport.connector import Connector
 from ..config.addresses import inter_broker_listener, peer_listener
 from ..config.broker import BrokerConfig

@@ -12,7 +12,7 @@ import logging
 from collections.abc import Coroutine
 from random import Random, SystemRandom
 
-from ...transport.addresses import Address
+from ...hosting.addresses import Address
 from ..config.addresses import check_cluster_options, check_listeners
 from ..config.broker import BrokerConfig
 from ..config.options import warn_of_no_effect

@@ -9,8 +9,8 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ...hosting.addresses import Address, format_address
 from ...hosting.system.sockets import refuse_shared_port
-from ...transport.addresses import Address, format_address
 from ..config.addresses import (
     advertised_addresses,
     advertised_control_host,

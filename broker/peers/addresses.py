@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from ...transport.addresses import Address
+from ...hosting.addresses import Address
 from ..metadata.image import BrokerImage
 
 

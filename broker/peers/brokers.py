@@ -23,10 +23,10 @@ import logging
 from collections.abc import Callable, Mapping
 from typing import NamedTuple, TypeVar
 
+from ...hosting.addresses import Address
 from ...protocol.api import ApiKey, api_name
 from ...protocol.errors import ErrorCode, KafkaError, error_class
 from ...protocol.schema import schema_of
-from ...transport.addresses import Address
 from ...transport.connection import Connection
 from ...transport.connector import PLAINTEXT, Connector
 from ...transport.errors import KafkaTimeout

@@ -9,9 +9,9 @@ from collections.abc import Awaitable
 from contextlib import closing
 from typing import Final
 
+from ...hosting.addresses import Address, format_address
 from ...protocol.control import ANSWERS, BrokenLink, CheckSecurity, LinkReport
 from ...protocol.errors import KafkaError
-from ...transport.addresses import Address, format_address
 from ...transport.connector import Connector
 from ..config.addresses import peer_listener
 from ..config.broker import BrokerConfig

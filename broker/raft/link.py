@@ -26,6 +26,7 @@ from math import inf
 from random import Random
 from typing import Any, TypeVar
 
+from ...hosting.addresses import Address, format_address
 from ...protocol.control import NODE_ANSWERS, Challenge, Hello, Proof, Refused, Voters, WhoVotes
 from ...protocol.control_frame import Known, message_type
 from ...protocol.node_proof import (
@@ -36,7 +37,6 @@ from ...protocol.node_proof import (
     Handshake,
     channel_binding,
 )
-from ...transport.addresses import Address, format_address
 from ...transport.connector import Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed

@@ -18,6 +18,7 @@ from functools import partial
 from random import Random
 from typing import Any, Final, TypeVar
 
+from ...hosting.addresses import Address, format_address
 from ...hosting.shell_command import shell_command
 from ...protocol.control import (
     AlterPartition,
@@ -31,7 +32,6 @@ from ...protocol.control import (
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
 from ...protocol.primitives import ProtocolError
-from ...transport.addresses import Address, format_address
 from ...transport.connector import PLAINTEXT, Connector
 from .link import (
     DEAD_AFTER_S,

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from ...transport.pem import decode
+from ...hosting.text_files.pem import decode
 
 AUTHORITY_LIFETIME: Final = timedelta(days=20 * 365)
 NODE_LIFETIME: Final = timedelta(days=730)

@@ -11,7 +11,7 @@ to prove itself.
 import logging
 from typing import NamedTuple
 
-from ...transport.addresses import is_loopback
+from ...hosting.addresses import is_loopback
 from ..config.addresses import (
     PLAINTEXT,
     client_listeners,

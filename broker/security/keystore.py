@@ -13,7 +13,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-from ...transport import pem
+from ...hosting.text_files import pem
 from ...transport.tls import version_range
 from ..config.broker import BrokerConfig
 from ..config.options import ConfigError

@@ -10,11 +10,11 @@ import contextlib
 from collections.abc import Callable, Mapping
 from typing import Final
 
+from ...hosting.addresses import format_address
 from ...protocol.control import NODE_ANSWERS, WhoVotes
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.sasl import PLAIN, read_jaas
 from ...protocol.scram import HASHES
-from ...transport.addresses import format_address
 from ...transport.connection import SOFTWARE_NAME, BrokerIdentity, Connection
 from ...transport.connector import DIAGNOSIS_TIMEOUT_MS, PLAINTEXT, Connector
 from ...transport.control_connection import ControlConnection

@@ -22,9 +22,9 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
+from ...hosting.text_files import pem
+from ...hosting.text_files.placeholders import is_placeholder
 from ...protocol.scram import HASHES, MIN_ITERATIONS, Credential, credential_of, salt_password
-from ...transport import pem
-from ...transport.placeholders import is_placeholder
 from ..config.broker import NODE_USER
 from ..config.options import ConfigError
 

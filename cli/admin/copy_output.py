@@ -5,13 +5,13 @@ from typing import Final
 
 import click
 
-from ...copying.missing import report
-from ...copying.plan import make_plan
-from ...copying.queues import STATES, Contents, copy_queues
-from ...copying.run import CopyFailed, Run, Side, capped_ms
-from ...copying.topics import copy_topics
 from .. import command
 from ..command import Bootstrap
+from ..copying.missing import report
+from ..copying.plan import make_plan
+from ..copying.queues import STATES, Contents, copy_queues
+from ..copying.run import CopyFailed, Run, Side, capped_ms
+from ..copying.topics import copy_topics
 from ..failure import Failure
 from ..terminal.progress_reporter import progress_reporter
 from ..terminal.table import Layout, counted

@@ -1,4 +1,4 @@
-"""`minikafka topic copy`: its options. copy_output.py runs the package `copying` with them."""
+"""`minikafka topic copy`: its options. copy_output.py runs cli/copying/ with them."""
 
 import click
 

@@ -13,11 +13,11 @@ import click
 
 from ...client.admin import AdminClient
 from ...hosting.system.terminal import is_terminal
+from ...hosting.text_files.placeholders import is_placeholder
+from ...hosting.text_files.text_encoding import decode, unify_line_ends
 from ...protocol.acls import Acl, AclFilter
 from ...protocol.errors import KafkaError
 from ...protocol.scram import HASHES, MAX_ITERATIONS, MIN_ITERATIONS
-from ...transport.placeholders import is_placeholder
-from ...transport.text_encoding import decode, unify_line_ends
 from .. import command
 from ..failure import Failure
 from ..terminal.table import show, show_done

@@ -46,7 +46,7 @@ class UserFiles:
 
     def prepare(self) -> None:
         """Create the directory, and save the authorities; raises Failure if it is not writable."""
-        from ...transport.pem import blocks, read_pem
+        from ...hosting.text_files.pem import blocks, read_pem
 
         files, source = self._files, self._options.get("ssl_cafile", "")
         try:

@@ -9,4 +9,5 @@ zookeeper          the defaults on which files with ZooKeeper rely
 topics             creates the topics of KAFKA_CREATE_TOPICS
 kafka_commands     Kafka's command line tools, for health checks and set-up scripts
 console_consumer   the one of these tools that has an output format of its own
+image/             the scripts that the Containerfile installs, and an example for compose
 """

@@ -15,9 +15,9 @@ from typing import Final
 
 from ...broker.config.broker import SECURITY_PROTOCOLS, BrokerConfig, split_list
 from ...broker.config.options import ConfigError
+from ...hosting.text_files.placeholders import resolve
+from ...hosting.text_files.text_encoding import decode, unify_line_ends
 from ...protocol.sasl import JAAS_STRING, without_comments
-from ...transport.placeholders import resolve
-from ...transport.text_encoding import decode, unify_line_ends
 
 SECRETS: Final = "etc/kafka/secrets"
 SERVER_SECTION: Final = "KafkaServer"

@@ -33,8 +33,8 @@ from ...broker.config import addresses
 from ...broker.config.broker import BrokerConfig, split_list
 from ...broker.config.options import ConfigError
 from ...broker.node import node, node_process
-from ...transport.properties import read_properties
-from ...transport.text_encoding import decode
+from ...hosting.text_files.properties import read_properties
+from ...hosting.text_files.text_encoding import decode
 from ..failure import FAILED, WRONG_USAGE
 from ..main import run
 from ..node.kafka_properties import QUORUM_PROPERTIES, needs_zookeeper, refuse_ignored_security

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Final
 from ...broker.config import addresses
 from ...broker.config.options import ConfigError
 from ...broker.node.node import Node, NodeError
+from ...hosting.addresses import format_address
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_names import refuse_topic_name
-from ...transport.addresses import format_address
 
 if TYPE_CHECKING:
     from ...client.administration.topics import NewTopic

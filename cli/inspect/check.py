@@ -24,7 +24,7 @@ from ...history.evidence import Promises
 from ...history.finding import Finding
 from ...history.timeline import describe
 from ...hosting.installation import how_to_install
-from ...transport.text_encoding import START_BYTES, encoding_of
+from ...hosting.text_files.text_encoding import START_BYTES, encoding_of
 from ...tutorials.labs import pictures
 from ..command import output_option
 from ..failure import WRONG_USAGE, Failure

@@ -17,7 +17,7 @@ from ...client.admin import (
 from ...client.administration.single_copies import single_copy_warnings
 from ...client.cluster import Cluster
 from ...client.errors import KafkaError
-from ...transport.addresses import format_address
+from ...hosting.addresses import format_address
 from ...transport.connector import Connector
 from ..command import Bootstrap
 

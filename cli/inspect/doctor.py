@@ -29,6 +29,7 @@ from ...broker.raft.peers import ForeignDirectory
 from ...client.cluster import Cluster
 from ...client.errors import AuthenticationFailed, KafkaError, WrongSecurityProtocol
 from ...client.options.config import parse_servers
+from ...hosting.addresses import format_address
 from ...hosting.installation import how_to_install
 from ...hosting.shell_command import shell_command
 from ...hosting.system.sockets import (
@@ -44,7 +45,6 @@ from ...protocol.compression import CompressionType, compress, decompress
 from ...protocol.crc32c import crc32c
 from ...protocol.errors import ErrorCode
 from ...protocol.schema import schema_of
-from ...transport.addresses import format_address
 from ...transport.connection import BrokerIdentity, Connection
 from ...transport.connector import Connector
 from ...transport.errors import WrongBroker

@@ -11,7 +11,7 @@
 
 All sources use Kafka's names and give values as text; broker/config/broker.py declares the types,
 ranges and meanings. The error for a wrong name or value names its source. A value may have
-placeholders such as ${env:NAME}, see transport/placeholders.py.
+placeholders such as ${env:NAME}, see hosting/text_files/placeholders.py.
 """
 
 import logging
@@ -23,7 +23,7 @@ import click
 
 from ...broker.config.broker import BrokerConfig, in_milliseconds
 from ...broker.config.options import ConfigError
-from ...transport.text_encoding import decode, unify_line_ends
+from ...hosting.text_files.text_encoding import decode, unify_line_ends
 
 log = logging.getLogger("minikafka.node")
 
@@ -74,7 +74,9 @@ def _resolved(prefix: str, values: Mapping[str, str]) -> Mapping[str, str]:
     """Replace the placeholders in the options of one source; raises click.UsageError."""
     if not any("${" in text or "providers" in name for name, text in values.items()):
         return values
-    from ...transport.placeholders import resolve_all  # Not at the top: few nodes have any.
+    from ...hosting.text_files.placeholders import (
+        resolve_all,  # Not at the top: few nodes have any.
+    )
 
     try:
         return resolve_all(values)
@@ -119,7 +121,7 @@ def read_kafka_file(
     path: str, warn: Callable[[str], None], *, has_quorum: bool = False
 ) -> dict[str, str]:
     """Return the options in a file of Kafka's properties; raises click.UsageError."""
-    from ...transport.properties import read_properties  # Not at the top, as above.
+    from ...hosting.text_files.properties import read_properties  # Not at the top, as above.
     from .kafka_properties import to_options
 
     properties = _resolved(f"{path}: ", read_properties(_read_text(path)))

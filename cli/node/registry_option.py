@@ -26,7 +26,7 @@ registry_option: Final = click.option(
 @contextmanager
 def reported() -> Generator[None]:
     """Raise Failure if the registry or the web UI cannot start in the block."""
-    from ...transport.side_server import CannotServe  # Imported on use, for a fast start.
+    from ...hosting.side_server import CannotServe  # Imported on use, for a fast start.
 
     try:
         yield

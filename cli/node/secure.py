@@ -40,10 +40,10 @@ from ...broker.security.directory import SecurityDirectory
 from ...broker.security.exposure import check_membership
 from ...broker.security.listeners import MECHANISMS
 from ...broker.security.users import is_accepted, read_name_and_password
+from ...hosting.addresses import EVERY_INTERFACE, format_address
 from ...hosting.shell_command import shell_command
 from ...hosting.system.sockets import interface_addresses
 from ...hosting.system.terminal import shell_export, shell_quote
-from ...transport.addresses import EVERY_INTERFACE, format_address
 from ..failure import Failure
 
 PROTOCOL: Final = "SASL_SSL"

@@ -27,9 +27,9 @@ from ...broker.node.ports import CannotListen
 from ...broker.raft.link import NoAnswerInTime, WrongPeer
 from ...broker.raft.peers import CannotJoinCluster, ForeignDirectory
 from ...broker.security.exposure import check_exposure
+from ...hosting.addresses import format_address, is_loopback
 from ...hosting.layout import MAX_VOTERS, membership, node_directory, voter_count, why_unavailable
 from ...hosting.system.terminal import shell_join
-from ...transport.addresses import format_address, is_loopback
 from ..failure import Failure
 from ..pairs import read_pairs
 from .local_cluster import FIRST_PORT, is_running, stored_voters

@@ -8,9 +8,9 @@ from ...broker.config import addresses
 from ...broker.config.broker import BrokerConfig
 from ...broker.node.node import Node
 from ...broker.node.node_process import OnReady
+from ...hosting.addresses import format_address
 from ...registry.process import RegistryProcess
 from ...registry.settings import Identity, Settings
-from ...transport.addresses import format_address
 from ...ui.process import UiProcess
 from ..failure import Failure
 from .registry_option import listen_for_registry, reported

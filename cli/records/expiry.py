@@ -13,12 +13,12 @@ from datetime import UTC, datetime
 from typing import Final
 
 from ...client.administration.permissions import if_allowed
-from ...copying.options import Options, retention
-from ...copying.run import Side
 from ...hosting.shell_command import shell_command
 from ...protocol.errors import ErrorCode, KafkaError
 from .. import command
 from ..command import Bootstrap
+from ..copying.options import Options, retention
+from ..copying.run import Side
 
 USUAL_RETENTION_MS: Final = 7 * 86_400_000
 """Kafka's default, which is assumed if the cluster does not show the topic's configs."""

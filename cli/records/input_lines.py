@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator
 from typing import Final
 
 from ...hosting.system.terminal import cuts_long_lines, discard_input, read_chunks
-from ...transport.text_encoding import (
+from ...hosting.text_files.text_encoding import (
     UTF_8,
     UTF_8_WITH_MARK,
     UTF_16_WITH_MARK,

@@ -14,9 +14,9 @@ from collections.abc import Callable, Iterable
 from typing import Final, TypeAlias
 from weakref import WeakSet
 
+from ...hosting.addresses import Address
 from ...hosting.system.processes import register_at_fork
 from ...protocol.errors import KafkaError
-from ...transport.addresses import Address
 from ..options.config import parse_servers
 from .retry_warnings import RETRIED_WITHIN_MS, RetryWarnings, is_unavailability
 

@@ -16,8 +16,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from ...hosting.addresses import Address
 from ...protocol.errors import KafkaError
-from ...transport.addresses import Address
 from ...transport.connection import BrokerIdentity, Connection
 from ...transport.errors import WrongBroker
 from ..lifecycle.tasks import TaskFunction

@@ -9,9 +9,9 @@ import re
 from collections.abc import Mapping
 from typing import Final, Literal
 
-from ...transport.placeholders import MAX_FILE_BYTES, resolve
-from ...transport.properties import decode_properties, read_properties
-from ...transport.text_encoding import unify_line_ends
+from ...hosting.text_files.placeholders import MAX_FILE_BYTES, resolve
+from ...hosting.text_files.properties import decode_properties, read_properties
+from ...hosting.text_files.text_encoding import unify_line_ends
 from .security_options import is_security_name
 
 VARIABLE: Final = "MINIKAFKA_CLIENT_CONFIG"

@@ -117,7 +117,7 @@ def _context(options: Mapping[str, Any]) -> "SSLContext":
 
 def _load_authorities(context: "SSLContext", options: Mapping[str, Any]) -> None:
     """Trust the given authorities; without any, those of the operating system."""
-    from ...transport.pem import blocks
+    from ...hosting.text_files.pem import blocks
 
     if os.path.isdir(options.get("ssl_cafile", "")):
         context.load_verify_locations(capath=options["ssl_cafile"])
@@ -132,7 +132,7 @@ def _load_authorities(context: "SSLContext", options: Mapping[str, Any]) -> None
 
 def _load_identity(context: "SSLContext", options: Mapping[str, Any]) -> None:
     """Load the client certificate, if there is one; its key may be in the same file."""
-    from ...transport.pem import blocks, load_identity
+    from ...hosting.text_files.pem import blocks, load_identity
 
     certificate, key = _pem(options, "cert"), _pem(options, "key")
     if certificate is None:
@@ -147,7 +147,7 @@ def _load_identity(context: "SSLContext", options: Mapping[str, Any]) -> None:
 
 def _pem(options: Mapping[str, Any], kind: str) -> tuple[str, str] | None:
     """Return the text of ssl_KINDfile or ssl_KINDdata and its name for messages, or None."""
-    from ...transport.pem import read_pem
+    from ...hosting.text_files.pem import read_pem
 
     path, text = options.get(f"ssl_{kind}file"), options.get(f"ssl_{kind}data")
     if path and text:

@@ -13,8 +13,8 @@ from ...client.work.runners import Processes
 from ...client.worker import Worker
 from ...hosting.durations import Durations
 from ...hosting.exposition import Family, Page, format_labels
-from ...transport.http_server import Response
-from ...transport.page_server import PROMETHEUS_TEXT
+from ...hosting.http_server import Response
+from ...hosting.page_server import PROMETHEUS_TEXT
 from ..outbox.backlog import Backlog
 from ..worker.queue_worker import QueueWorker
 

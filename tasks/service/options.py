@@ -7,7 +7,7 @@ from ...client.consumer import GroupProtocol
 from ...client.options.address import ClusterOptions
 from ...client.work.runners import Concurrency, Inline, Processes, Tasks, Threads, slots_of
 from ...client.work.service import STOP_TIMEOUT_S
-from ...transport.addresses import Address, host_and_port, is_loopback
+from ...hosting.addresses import Address, host_and_port, is_loopback
 
 MAX_TIMEOUT_S: Final = 7 * 24 * 3600
 

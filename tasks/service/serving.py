@@ -14,8 +14,8 @@ from ...client.work.failure_report import LoggedNote, describe
 from ...client.work.handler import CannotStartHandler
 from ...client.work.service import default_client_id
 from ...client.worker import Worker
+from ...hosting.addresses import Address, format_address
 from ...hosting.installation import how_to_install
-from ...transport.addresses import Address, format_address
 from ..cluster import QueueCluster
 from ..outbox.backlog import Backlog
 from ..outbox.service import OutboxService
@@ -108,7 +108,7 @@ async def _metrics_port(
         yield
         return
     try:
-        from ...transport.page_server import PageServer
+        from ...hosting.page_server import PageServer
         from .metrics import page  # Imported on use: its package is optional.
     except ModuleNotFoundError as error:
         remedy = how_to_install("prometheus-client")

@@ -15,8 +15,8 @@ from minikafka import (
     Worker,
 )
 from minikafka.cli.admin.acl_options import AclOptions
+from minikafka.hosting.addresses import format_address
 from minikafka.protocol.errors import ErrorCode
-from minikafka.transport.addresses import format_address
 
 from ..broker.handlers.with_acls import with_acls
 from ..broker.in_process import CLIENT_ID, batch_of

@@ -11,8 +11,8 @@ from unittest.mock import patch
 from minikafka.broker.config.options import ConfigError
 from minikafka.broker.security.users import read_name_and_password
 from minikafka.client.options import config_file
+from minikafka.hosting.text_files import pem, placeholders
 from minikafka.protocol.node_proof import ClusterSecret
-from minikafka.transport import pem, placeholders
 
 _SECRET = "s3cret"
 _FILES = {"secrets": f"ops={_SECRET}\r\n".encode("utf-16"), "run/ops": f"{_SECRET}\n".encode()}

@@ -8,13 +8,13 @@ from http import HTTPStatus
 from random import Random
 from unittest.mock import patch
 
+from minikafka.hosting import http_server
 from minikafka.registry.access import _credentials
 from minikafka.registry.errors import RegistryError
 from minikafka.registry.parsers import Parsers
 from minikafka.registry.routes import ROUTES
 from minikafka.registry.server import RegistryServer
 from minikafka.registry.settings import Settings
-from minikafka.transport import http_server
 
 from ..support.registries import MemoryStore, numbered
 from . import documents

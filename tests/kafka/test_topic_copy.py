@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..copying.moves import Move, delayed_records, inherited_retention, open_transaction
+from ..cli.copying.moves import Move, delayed_records, inherited_retention, open_transaction
 from ..support.commands import minikafka  # noqa: F401
 from ..support.waiting import until_complete
 

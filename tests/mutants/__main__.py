@@ -38,7 +38,6 @@ COPIED = (
     "transport",
     "registry",
     "hosting",
-    "copying",
     "broker",
     "client",
     "tasks",

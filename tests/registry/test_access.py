@@ -9,12 +9,12 @@ import pytest
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 
 from minikafka import Acl, sync
+from minikafka.hosting.side_server import CannotServe
 from minikafka.registry import access, routes, server, settings, topic
 from minikafka.registry.settings import Listener, Settings
 from minikafka.testing import Broker, Registry
 from minikafka.testing.registry import settings_for
 from minikafka.transport.connector import Connector
-from minikafka.transport.side_server import CannotServe
 
 from ..support.registries import Api, call
 

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from minikafka.hosting.http_server import Request
 from minikafka.registry.state import MAX_REFERENCE_DEPTH
-from minikafka.transport.http_server import Request
 
 from ..support.registries import numbered, record
 

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from urllib.error import HTTPError
 from urllib.request import HTTPSHandler, ProxyHandler, Request, build_opener
 
+from minikafka.hosting import http_server
 from minikafka.registry import records
 from minikafka.registry.parsers import Parsers
 from minikafka.registry.schema import Reference, Schema, Version
@@ -15,7 +16,6 @@ from minikafka.registry.server import RegistryServer
 from minikafka.registry.settings import Settings
 from minikafka.registry.state import State
 from minikafka.testing.kafka import Kafka
-from minikafka.transport import http_server
 
 from .waiting import DEADLINE_S
 

@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
+from minikafka.hosting.addresses import format_address
 from minikafka.tasks import Queue, QueueWorker, current_attempt
 from minikafka.tasks.sending import close_senders
-from minikafka.transport.addresses import format_address
 
 from ..broker.in_process import serving
 from ..support.waiting import until

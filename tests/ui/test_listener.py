@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from minikafka.cli.node.node_options import read_environment
-from minikafka.transport.side_server import CannotServe
+from minikafka.hosting.side_server import CannotServe
 from minikafka.ui.listener import Listener
 
 

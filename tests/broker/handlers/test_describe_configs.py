@@ -8,6 +8,7 @@ import pytest
 from minikafka.broker.config.broker import BrokerConfig, BrokerFacts, CoarseTimes
 from minikafka.broker.config.options import option_rules, option_texts
 from minikafka.broker.config.topic import TopicConfig
+from minikafka.hosting.addresses import format_address
 from minikafka.protocol.api.describe_configs import (
     ConfigResourceType,
     ConfigSource,
@@ -18,7 +19,6 @@ from minikafka.protocol.api.describe_configs import (
 )
 from minikafka.protocol.control_frame import CONTROL_LISTENER
 from minikafka.protocol.errors import ErrorCode
-from minikafka.transport.addresses import format_address
 
 from ...support.config_requests import described
 from ..in_process import ServedNode, serving

@@ -11,6 +11,7 @@ from minikafka import AclFilter, AdminClient
 from minikafka.broker.controller import acls
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.cli import main
+from minikafka.hosting.addresses import format_address
 from minikafka.protocol.api.alter_user_scram_credentials import (
     ScramCredentialDeletion,
 )
@@ -23,7 +24,6 @@ from minikafka.protocol.api.describe_user_scram_credentials import (
 from minikafka.protocol.control import ReadEvents
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.scram import credential_of, salt_password
-from minikafka.transport.addresses import format_address
 
 from ...support.acl_requests import READ, WITH_ACLS, altering, creating, upsertion
 from ...support.parts import parts_of

@@ -6,9 +6,9 @@ import pytest_asyncio
 from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.broker.metrics import consumer_lag, other_leaders
 from minikafka.broker.replica import deleting
+from minikafka.hosting.addresses import format_address
 from minikafka.protocol.records import iterate, read_header
 from minikafka.protocol.rewrite import rewrite
-from minikafka.transport.addresses import format_address
 
 from ...support.parts import parts_of
 from ...support.waiting import until

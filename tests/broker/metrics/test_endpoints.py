@@ -10,8 +10,8 @@ from minikafka.broker.metrics.endpoints import Endpoints
 from minikafka.broker.network.server import Server
 from minikafka.broker.node.node import Node
 from minikafka.broker.node.parts import NodeError
+from minikafka.hosting.addresses import format_address
 from minikafka.testing.ports import ReservedPorts
-from minikafka.transport.addresses import format_address
 
 from ...support.agreement import Cluster
 from ...support.parts import parts_of

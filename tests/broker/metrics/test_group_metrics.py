@@ -4,8 +4,8 @@ import asyncio
 
 from minikafka import AdminClient, ConfigResource, Consumer, NewTopic, Producer, ShareConsumer
 from minikafka.broker.metrics import other_leaders
+from minikafka.hosting.addresses import format_address
 from minikafka.protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE, RENEW
-from minikafka.transport.addresses import format_address
 
 from ...support.waiting import until
 from ..clusters import Cluster

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.hosting.page_server import PageServer
 from minikafka.protocol.control import WhoVotes
 from minikafka.protocol.control_frame import encode
-from minikafka.transport.page_server import PageServer
 
 from ...support.parts import parts_of
 from ..in_process import batch_of, frame_of, produce_request, serving

@@ -8,11 +8,11 @@ import pytest_asyncio
 from minikafka import AdminClient, NewTopic, TopicPartition
 from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.metadata.records import PartitionChanged
+from minikafka.hosting.addresses import format_address
 from minikafka.protocol.api import delete_records, list_offsets
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.share_acknowledge import ACCEPT
 from minikafka.protocol.errors import ErrorCode
-from minikafka.transport.addresses import format_address
 
 from ...support.parts import parts_of
 from ...support.waiting import until

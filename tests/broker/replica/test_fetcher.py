@@ -22,9 +22,9 @@ from minikafka.broker.replica.fetcher import BURST_S, ReplicaFetcher, Throttle
 from minikafka.broker.replica.manager import ReplicaManager
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.store import PartitionIdentity, PartitionStore
+from minikafka.hosting.addresses import format_address
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import iterate, iterate_batches
-from minikafka.transport.addresses import format_address
 
 from ...support.parts import parts_of
 from ...support.waiting import DEADLINE_S, until

@@ -9,11 +9,11 @@ from typing import Any
 
 from minikafka.broker.config.broker import SECURITY_PROTOCOLS, BrokerConfig
 from minikafka.broker.node.node import Node
+from minikafka.hosting.text_files.pem import load_identity
 from minikafka.protocol import sasl, scram
 from minikafka.protocol.api.metadata import MetadataRequest
 from minikafka.protocol.api.sasl_authenticate import SaslAuthenticateRequest
 from minikafka.protocol.api.sasl_handshake import SaslHandshakeRequest
-from minikafka.transport.pem import load_identity
 
 from ...support.certificates import HOST, authority_pem, identity
 from ...support.parts import parts_of

@@ -9,7 +9,7 @@ from minikafka import AdminClient, Consumer, Producer, TopicPartition
 from minikafka.broker.node.node import Node
 from minikafka.broker.peers.leaders import partition_of
 from minikafka.client.administration.transactions import TransactionDescription
-from minikafka.transport.addresses import format_address
+from minikafka.hosting.addresses import format_address
 
 from ...support import agreement
 from ...support.parts import parts_of

@@ -11,10 +11,10 @@ from minikafka.broker.log.topic_partition import TopicPartition
 from minikafka.broker.peers.brokers import Brokers
 from minikafka.broker.transaction.markers import MarkerWriter
 from minikafka.broker.transaction.transaction import State, TransactionMetadata
+from minikafka.hosting.addresses import Address
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest, DeleteTopicsRequestTopic
 from minikafka.protocol.markers import read_marker
 from minikafka.protocol.records import iterate_batches, read_header
-from minikafka.transport.addresses import Address
 
 from ...support.parts import parts_of
 from ...support.waiting import DEADLINE_MS, until

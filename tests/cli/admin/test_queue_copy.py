@@ -610,7 +610,7 @@ def test_a_destination_with_jobs_of_its_own_is_refused(old, new, was_copied, del
 def test_a_copy_that_an_earlier_version_has_begun_continues_with_a_warning(old, new, monkeypatch):
     old.task.enqueue("first")
     with monkeypatch.context() as earlier_version:
-        earlier_version.setattr("minikafka.copying.plan.is_task_name", lambda _: False)
+        earlier_version.setattr("minikafka.cli.copying.plan.is_task_name", lambda _: False)
         assert old.copy_to(new).status == 0
     old.task.enqueue("second")
     old.task.using(run_after=HOUR).enqueue("later")
@@ -659,7 +659,7 @@ def test_a_destination_without_share_groups_is_refused(old, new, monkeypatch):
 
 
 def test_a_queue_is_copied_only_when_its_open_transaction_has_ended(old, new, monkeypatch):
-    monkeypatch.setattr("minikafka.copying.transactions.FINAL_WAIT_S", 0)
+    monkeypatch.setattr("minikafka.cli.copying.transactions.FINAL_WAIT_S", 0)
     old.task.enqueue("early")
     with sync.Producer(bootstrap_servers=old.servers, transactional_id=old.name) as producer:
         producer.begin_transaction()

@@ -123,7 +123,7 @@ def test_a_copy_resumes_after_ctrl_c_if_brokers_set_the_timestamps_of_the_topic(
     with monkeypatch.context() as patch:
         patch.setattr(Consumer, "pause", interrupt)  # The first call follows the last record.
         sends_at_close = partial(client.Producer, linger_ms=60_000)
-        patch.setattr("minikafka.copying.records.Producer", sends_at_close)
+        patch.setattr("minikafka.cli.copying.records.Producer", sends_at_close)
         assert minikafka(*copy).status == 130
     assert minikafka(*copy).err == ""
     times = [each["timestamp"] for each in records(minikafka, here, topic)]

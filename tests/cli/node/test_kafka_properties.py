@@ -8,7 +8,7 @@ import pytest
 from minikafka.broker.config.options import ConfigError
 from minikafka.cli.node.kafka_properties import to_options
 from minikafka.cli.node.node_options import build_config, read_file
-from minikafka.transport.properties import read_properties
+from minikafka.hosting.text_files.properties import read_properties
 
 VOTERS = "1@kafka-1:9093,2@kafka-2:9093"
 

@@ -8,7 +8,7 @@ import pytest
 
 from minikafka import AdminClient, ErrorCode, KafkaError, TopicPartition
 from minikafka.broker.config.broker import STANDARD_AUTHORIZER
-from minikafka.transport.addresses import format_address
+from minikafka.hosting.addresses import format_address
 
 from ...broker.in_process import serving
 
