@@ -1,7 +1,8 @@
 """Ordinary programs with each blocking client, which has its defaults except for acks=all.
 
-A record has a key and about 100 bytes of JSON. The time of a consumer includes joining its group
-and the first fetch, because libraries decode records before the program asks for them.
+A record has a key and about 100 bytes of JSON, and the serializers are the lambdas that most
+programs use. The time of a consumer includes joining its group and the first fetch, because
+libraries decode records before the program asks for them.
 """
 
 import json
@@ -18,6 +19,9 @@ from ..process import DEADLINE_S, Meter, memory_bytes
 
 Figures = dict[str, float]
 Convert = Callable[[Any], Any] | None
+
+TO_JSON: Final[Callable[[object], bytes]] = lambda value: json.dumps(value).encode()  # noqa: E731
+FROM_JSON: Final[Callable[[bytes], Any]] = lambda data: json.loads(data.decode())  # noqa: E731
 
 
 class Job(NamedTuple):
@@ -38,16 +42,6 @@ def key_of(number: int) -> bytes:
 def order_of(number: int) -> dict[str, Any]:
     """Return the value of a record."""
     return {"id": number, "customer": f"customer-{number % 1000}", "amount": 12.5, "note": "x" * 30}
-
-
-def to_json(value: object) -> bytes:
-    """Serialize a value, as a program's own function."""
-    return json.dumps(value).encode()
-
-
-def from_json(data: bytes) -> Any:
-    """Deserialize a value, as a program's own function."""
-    return json.loads(data)
 
 
 class Library(ABC):
@@ -172,8 +166,8 @@ def run(pipe: Connection, program: Program, job: Job) -> Figures:
 
 
 def read(library: Library, records: int) -> Figures:
-    """Read records in a `for` loop."""
-    with closing(library.new_consumer(None)) as consumer, Meter([os.getpid()]) as meter:
+    """Read records with a deserializer, in a `for` loop."""
+    with closing(library.new_consumer(FROM_JSON)) as consumer, Meter([os.getpid()]) as meter:
         for _ in islice(library.read(consumer), records):
             pass
     return _cpu(meter, records)
@@ -181,7 +175,7 @@ def read(library: Library, records: int) -> Figures:
 
 def send(library: Library, records: int) -> Figures:
     """Send records with a serializer, and wait for the acknowledgements at the end."""
-    with _producing(library, to_json), Meter([os.getpid()]) as meter:
+    with _producing(library, TO_JSON), Meter([os.getpid()]) as meter:
         for number in range(records):
             library.send(key_of(number), order_of(number))
         library.producer.flush()
@@ -191,8 +185,8 @@ def send(library: Library, records: int) -> Figures:
 def transform(library: Library, records: int) -> Figures:
     """Read records with a deserializer, change them, and send them with a serializer."""
     with (
-        _producing(library, to_json),
-        closing(library.new_consumer(from_json)) as consumer,
+        _producing(library, TO_JSON),
+        closing(library.new_consumer(FROM_JSON)) as consumer,
         Meter([os.getpid()]) as meter,
     ):
         for key, order in islice(library.read(consumer), records):
@@ -203,7 +197,7 @@ def transform(library: Library, records: int) -> Figures:
 
 def send_and_wait(library: Library, records: int) -> Figures:
     """Wait for the acknowledgement of each record before the next one is sent."""
-    value = to_json(order_of(0))
+    value = TO_JSON(order_of(0))
     with _producing(library, None), Meter([]) as meter:
         for number in range(records):
             library.wait(library.send(key_of(number), value))

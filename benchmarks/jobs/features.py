@@ -9,7 +9,7 @@ from minikafka import NewTopic, TopicPartition, sync
 from minikafka.tasks import Queue, QueueWorker
 from minikafka.testing import Broker
 
-from .everyday import from_json, key_of, order_of, to_json
+from .everyday import FROM_JSON, TO_JSON, key_of, order_of
 
 TOPIC: Final = "orders"
 DEAD_LETTERS: Final = "orders.dead"
@@ -61,21 +61,21 @@ def read_topics(_: Connection, servers: str, count: int) -> None:
 
 def send(_: Connection, servers: str, count: int) -> None:
     """Send orders as JSON."""
-    with sync.Producer(bootstrap_servers=servers, value_serializer=to_json) as producer:
+    with sync.Producer(bootstrap_servers=servers, value_serializer=TO_JSON) as producer:
         for number in range(count):
             producer.send(TOPIC, order_of(number), key_of(number))
 
 
 def send_later(_: Connection, servers: str, count: int) -> None:
     """Send orders with a delay of an hour."""
-    with sync.Producer(bootstrap_servers=servers, value_serializer=to_json) as producer:
+    with sync.Producer(bootstrap_servers=servers, value_serializer=TO_JSON) as producer:
         for number in range(count):
             producer.send_later(TOPIC, order_of(number), delay_s=3600)
 
 
 def send_in_transactions(_: Connection, servers: str, count: int) -> None:
     """Send orders in transactions of 100."""
-    options = {"bootstrap_servers": servers, "value_serializer": to_json}
+    options = {"bootstrap_servers": servers, "value_serializer": TO_JSON}
     with sync.Producer(transactional_id="shop", **options) as producer:
         for first in range(0, count, 100):
             with producer.transaction():
@@ -87,7 +87,7 @@ def read_shared(_: Connection, servers: str, count: int) -> None:
     """Read the orders in a share group."""
     with sync.AdminClient(bootstrap_servers=servers) as admin:
         admin.alter_share_group_offsets(GROUP, {TopicPartition(TOPIC, 0): 0})
-    options = {"bootstrap_servers": servers, "value_deserializer": from_json}
+    options = {"bootstrap_servers": servers, "value_deserializer": FROM_JSON}
     with sync.ShareConsumer(TOPIC, group_id=GROUP, **options) as consumer:
         assert sum(1 for _ in islice(consumer, count)) == count
         consumer.commit()
@@ -103,7 +103,7 @@ def create_groups(_: Connection, servers: str, count: int) -> None:
 
 def write_dead_letters(_: Connection, servers: str, count: int) -> None:
     """Write dead letters of orders, with the headers that a worker gives them."""
-    with sync.Producer(bootstrap_servers=servers, value_serializer=to_json) as producer:
+    with sync.Producer(bootstrap_servers=servers, value_serializer=TO_JSON) as producer:
         producer.send(TOPIC, order_of(0))
         for number in range(count):
             place = {"topic": TOPIC, "partition": 0, "offset": number, "timestamp": 0}

@@ -33,7 +33,7 @@ def _fill(cluster: Cluster, topic: str, records: int, is_batched: bool) -> None:
     with CheckedProducer(cluster, limit | {"linger.ms": 1_000}) as producer:
         producer.client.list_topics(topic, DEADLINE_S)
         for number in range(records):
-            value = everyday.to_json(everyday.order_of(number))
+            value = everyday.TO_JSON(everyday.order_of(number))
             producer.client.produce(topic, value, everyday.key_of(number))
         producer.flush()
 
@@ -55,10 +55,10 @@ SUITE: Final = Suite(
     "everyday",
     TARGETS,
     [
-        _case("`for record in consumer`", everyday.read, 50_000),
-        _case("`for`, one record in each batch", everyday.read, 6_000, is_batched=False),
-        _case("`send` with JSON", everyday.send, 10_000),
-        _case("read, transform and write", everyday.transform, 10_000),
+        _case("`for record in consumer`, JSON", everyday.read, 50_000),
+        _case("the same, one record in each batch", everyday.read, 6_000, is_batched=False),
+        _case("`send`, JSON", everyday.send, 50_000),
+        _case("read, transform and write", everyday.transform, 20_000),
         _case("`send(…).result()`", everyday.send_and_wait, 250),
         Case("a full buffer of 32 MiB (one round)", _full_buffer, None, without=TARGETS[1:]),
     ],
