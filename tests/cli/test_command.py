@@ -37,6 +37,9 @@ def test_a_signal_cancels_the_work_and_a_second_one_does_not_stop_its_clean_up(
     assert events == ["cancelled", "cleaned up"]
 
 
+WORKER = "client.work.dispatcher client.work.handler tasks.queue tasks.worker"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "unused"),
@@ -45,6 +48,8 @@ def test_a_signal_cancels_the_work_and_a_second_one_does_not_stop_its_clean_up(
         ("group list", "broker client.producer client.consumer"),
         ("produce", "copying broker client.consumer"),
         ("consume", "copying broker client.producer"),
+        ("queue list", f"copying broker {WORKER}"),
+        ("dead-letters list", f"copying broker {WORKER}"),
     ],
 )
 def test_a_command_imports_only_what_it_uses(name: str, unused: str) -> None:
