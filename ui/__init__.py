@@ -7,7 +7,7 @@ guard       refuses requests from other websites, and changes without the token
 reading     describes the cluster: nodes, topics, groups and configs
 probes      finds out which brokers respond
 picture     the partitions, segments and groups in the picture of the cluster
-experiments the topic, the group and the members of that picture's experiments
+experiments the topic, the group and the member of that picture's experiment
 flow/       the producer and the members of the page Flow
 sandbox     creates and deletes the topics and groups of both
 group_rows  groups of all types as JSON: members, positions and lag

@@ -44,10 +44,8 @@ For clusters that `minikafka cluster --ui` or the test kit has started:
     POST   /api/nodes/ID/ACTION         kill, pause, resume or start a node
     POST   /api/links                   cut or restore a link: {"from": 1, "to": 2, "is_cut": true}
     GET    /api/experiment              the running experiment (see `experiments`)
-    POST   /api/experiment/start/KIND   start the experiment `keys` or `members`
+    POST   /api/experiment              start it
     DELETE /api/experiment              end it
-    POST   /api/experiment/members      add a member to its group
-    DELETE /api/experiment/members      stop a member
     GET    /api/flow                    the state of the page Flow
     POST   /api/flow/ACTION             change it (see `flow/control`)
 
@@ -82,7 +80,7 @@ from ..registry.formats.parsing import missing_packages
 from ..transport.connector import PLAINTEXT, Connector
 from .changing import ClusterChanger
 from .chapters import chapter_page, chapter_picture
-from .experiments import FIRST_MEMBERS, Experiments
+from .experiments import Experiments
 from .flow.control import FlowControl
 from .guard import SECURITY_HEADERS, Guard
 from .live import LiveReader
@@ -221,14 +219,11 @@ class UiServer:
         return application
 
     def _add_picture_routes(self, router: web.UrlDispatcher) -> None:
-        experiments, kinds = self._experiments, "|".join(FIRST_MEMBERS)
         router.add_get("/api/picture", self._picture_partitions)
         router.add_get("/api/picture/groups", self._picture_groups)
         router.add_get("/api/experiment", self._experiment)
-        router.add_post(f"/api/experiment/start/{{kind:{kinds}}}", self._start_experiment)
-        router.add_delete("/api/experiment", self._handler_of(experiments.end))
-        router.add_post("/api/experiment/members", self._handler_of(experiments.add_member))
-        router.add_delete("/api/experiment/members", self._handler_of(experiments.stop_member))
+        router.add_post("/api/experiment", self._handler_of(self._experiments.start))
+        router.add_delete("/api/experiment", self._handler_of(self._experiments.end))
 
     def _handler_of(self, change: Callable[[], Awaitable[Fields]]) -> Handler:
         """Return the handler for a change that takes nothing from the request."""
@@ -290,9 +285,6 @@ class UiServer:
 
     async def _experiment(self, request: web.Request) -> web.StreamResponse:
         return success(self._experiments.describe())
-
-    async def _start_experiment(self, request: web.Request) -> web.StreamResponse:
-        return await self._change(self._experiments.start(request.match_info["kind"]))
 
     async def _flow_state(self, request: web.Request) -> web.StreamResponse:
         return success(self._flow.describe())

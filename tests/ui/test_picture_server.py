@@ -1,6 +1,7 @@
-"""What the server reports for the picture of the cluster, and the limits of its experiments."""
+"""What the server reports for the picture of the cluster, and its experiment and Flow."""
 
 from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
 
 import pytest
 
@@ -8,7 +9,6 @@ from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.client.cluster import Partition
 from minikafka.testing import cluster_server
 from minikafka.ui import reading
-from minikafka.ui.experiments import MAX_MEMBERS
 from minikafka.ui.guard import TOKEN_HEADER
 from minikafka.ui.nodes import FOREIGN
 
@@ -18,7 +18,6 @@ from .pages import Page, open_page
 pytestmark = pytest.mark.slow
 
 EXPERIMENT = "/api/experiment"
-START, MEMBERS = f"{EXPERIMENT}/start/keys", f"{EXPERIMENT}/members"
 
 
 @pytest.fixture(scope="module")
@@ -92,28 +91,65 @@ async def test_a_group_with_members_comes_first_even_without_commits(
 
 
 async def test_an_experiment_needs_the_token_and_nodes_of_its_own(page, cluster, open_ui):
-    for method, path in (("POST", START), ("POST", MEMBERS), ("DELETE", EXPERIMENT)):
-        assert (await page.request(method, path, **{TOKEN_HEADER: ""})).status == 403
+    for method in ("POST", "DELETE"):
+        assert (await page.request(method, EXPERIMENT, **{TOKEN_HEADER: ""})).status == 403
     other = await open_ui(cluster.bootstrap_servers)
-    assert await other.request("POST", START) == (400, {"error": FOREIGN})
+    assert await other.request("POST", EXPERIMENT) == (400, {"error": FOREIGN})
 
 
-async def test_the_members_are_limited(page):
-    async def refusal(method: str) -> str:
-        return (await page.request(method, MEMBERS)).value.get("error", "")
+async def test_a_second_start_keeps_the_experiment_and_its_end_leaves_nothing(page, admin):
+    first = await page.request("POST", EXPERIMENT)
+    assert await page.request("POST", EXPERIMENT) == first
+    assert await page.request("DELETE", EXPERIMENT) == (200, {"topic": None})
+    assert await admin.list_topics() == ["orders"]
+    assert not [each for each in await admin.list_groups() if each.group_id.startswith("billing")]
 
-    assert await refusal("POST") == "no experiment is running: start one first"
-    await page.request("POST", START)
-    assert await refusal("DELETE") == ""
-    assert await refusal("DELETE") == "the experiment has no member to stop"
-    assert [await refusal("POST") for _ in range(MAX_MEMBERS)] == [""] * MAX_MEMBERS
-    assert await refusal("POST") == "an experiment has at most 6 members"
-    assert await page.request("DELETE", EXPERIMENT) == (200, {"kind": None})
+
+@asynccontextmanager
+async def open_transaction(cluster: Cluster, topic: str) -> AsyncIterator[None]:
+    """Keep a transaction open, with a record in partition 0 of the topic."""
+    servers = cluster.bootstrap_servers
+    async with Producer(bootstrap_servers=servers, transactional_id=topic) as producer:
+        await producer.begin_transaction()
+        await producer.send_and_wait(topic, b"undecided", partition=0)
+        yield
+        await producer.abort_transaction()
+
+
+async def test_the_member_of_the_experiment_reads_past_an_open_transaction(page, cluster):
+    def progress(found) -> list[tuple[int, int]]:
+        rows = (group["partitions"][0] for group in found["groups"])
+        return [(each["offset"], each["lag"]) for each in rows]
+
+    topic = (await page.request("POST", EXPERIMENT)).value["topic"]
+    async with open_transaction(cluster, topic):
+        await page.request("POST", f"/api/topics/{topic}/messages", {"partition": 0})
+        await page.wait_for(f"/api/picture/groups?topic={topic}", lambda e: progress(e) == [(2, 0)])
+    assert (await page.request("DELETE", EXPERIMENT)).status == 200
+
+
+async def test_flow_does_its_records_behind_an_open_transaction(page, cluster):
+    async def wait_for(condition) -> dict:
+        return (await page.wait_for("/api/flow", lambda found: condition(found["run"])))["run"]
+
+    def is_finished(run) -> bool:
+        ends = all(each["committed"] == each["end"] for each in run["partitions"])
+        return ends and not run["unacknowledged"]
+
+    topic = (await page.request("POST", "/api/flow/start")).value["run"]["topic"]
+    async with open_transaction(cluster, topic):
+        before = await wait_for(bool)
+        await wait_for(lambda run: run["sent"] > before["sent"] + before["unacknowledged"] + 3)
+        await page.request("POST", "/api/flow/rate", {"rate": 0})
+        run = await wait_for(is_finished)
+    assert (run["done"], run["twice"], run["lost"]) == (run["sent"], 0, 0)
+    assert sum(each["committed"] for each in run["partitions"]) == run["sent"] + 1
+    assert (await page.request("POST", "/api/flow/end")).status == 200
 
 
 async def test_an_experiment_deletes_only_what_it_has_created(page, admin):
-    topic = (await page.request("POST", START, {"topic": "orders"})).value["topic"]
+    topic = (await page.request("POST", EXPERIMENT, {"topic": "orders"})).value["topic"]
     await admin.delete_topics([topic])
     await admin.create_topics([NewTopic(topic, 1, 1)])
-    assert await page.request("DELETE", EXPERIMENT, {"topic": "orders"}) == (200, {"kind": None})
+    assert await page.request("DELETE", EXPERIMENT, {"topic": "orders"}) == (200, {"topic": None})
     assert await admin.list_topics() == ["orders", topic]

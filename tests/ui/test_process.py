@@ -103,7 +103,7 @@ async def test_an_experiment_ends_before_the_nodes_stop(tmp_path):
     with started("cluster", *options, lines=2) as (process, lines):
         session, token = opened(lines[1])
         async with session:
-            answer = await Page(session, token).request("POST", "/api/experiment/start/keys")
+            answer = await Page(session, token).request("POST", "/api/experiment")
         assert answer.status == 200
         process.terminate()
         assert process.wait() == 0

@@ -43,15 +43,15 @@ export class Experiments {
     );
     return h("section", { key: "try", class: "try buttons", "aria-busy": String(this.#pending > 0) },
       h("h2", null, t("tryIt")),
-      current?.kind
+      current?.topic
         ? [button(t("try.writeKeys", KEYS), partition, () => this.#writeKeys(partition)), button(t("try.end"), true, () => send("DELETE", PATH))]
-        : button(t("try.keys"), true, () => this.#current.value?.kind || send("POST", `${PATH}/start/keys`)),
+        : button(t("try.keys"), true, () => send("POST", PATH)),
       this.#pending > 0 && h("small", { class: "quiet" }, t("try.busy")),
       h("a", { key: "flow", href: "#/flow" }, t("try.flow")));
   }
 
   instructions() {
-    return Boolean(this.#current.value?.kind) && h("p", { key: "instructions", class: "instructions" }, t("try.keys.text"), " ", chapterLink(CHAPTER));
+    return Boolean(this.#current.value?.topic) && h("p", { key: "instructions", class: "instructions" }, t("try.keys.text"), " ", chapterLink(CHAPTER));
   }
 
   async #writeKeys(partition) {
