@@ -192,13 +192,18 @@ class Movement:
 
 @dataclass(frozen=True, slots=True)
 class Movements:
-    """The movements of one replica in order, and the present leader; `leader_id` is -1 for none."""
+    """The movements of one replica in order, and the present leader; `leader_id` is -1 for none.
+
+    `epochs` has the newest leader epochs of the replica's log, each with its first offset.
+    """
 
     next_sequence: int
     leader_id: int
     leader_epoch: int
     in_sync_replicas: tuple[int, ...]
     movements: tuple[Movement, ...]
+    log_start_offset: int = later_field(0)
+    epochs: tuple[tuple[int, int], ...] = later_field(())
 
 
 @dataclass(frozen=True, slots=True)

@@ -36,6 +36,12 @@ FIXED_STARTS: Final = {"beginning": Beginning(), "end": End()}
 STARTS_WITH_VALUE: Final = {"offset": AtOffset, "timestamp": AtTime}
 
 
+class _Producer(Producer):
+    def leader_epoch(self, topic: str, partition: int) -> int:
+        """Return the epoch of the leader that gets its records; responses do not contain it."""
+        return self._require_running().network.metadata.leader_epoch(topic, partition)
+
+
 class ClusterChanger:
     """Changes one cluster."""
 
@@ -79,7 +85,7 @@ class ClusterChanger:
         pairs: list[Any] = _optional(body, "headers", list) or []
         headers = [_header(each) for each in pairs]
         partition = _optional(body, "partition", int)
-        async with Producer(
+        async with _Producer(
             bootstrap_servers=await self._cluster.find_server(),
             connector=self._cluster.connector,
             client_id=CLIENT_ID,
@@ -91,7 +97,8 @@ class ClusterChanger:
         ) as producer:
             await self._cluster.find_partition(topic, partition or 0)  # Else it may be created.
             written = await producer.send_and_wait(topic, value, key, headers, partition)
-        return {"partition": written.partition, "offset": written.offset}
+            epoch = producer.leader_epoch(topic, written.partition)
+        return {"partition": written.partition, "offset": written.offset, "leader_epoch": epoch}
 
     async def resend_dead_letters(self, topic: str, body: Fields) -> Fields:
         """Resend dead letters: all, or those with a `partition`, an `offset` or an `error`.

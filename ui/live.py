@@ -97,6 +97,10 @@ class _Offsets:
     watermark: int = 0
     waiting: int = 0
     is_sampled: bool = False
+    start: int = 0
+    """The log start offset."""
+    epochs: tuple[tuple[int, int], ...] = ()
+    """The leader epochs of the leader's log, each with its first offset."""
 
 
 class _PartitionTracker:
@@ -128,8 +132,11 @@ class _PartitionTracker:
             self.next_sequence = found.next_sequence
             for each in movements:
                 self._movement_epoch = found.leader_epoch
-                self._roles, self._offsets = roles, _offsets(found.leader_id, each)
+                self._roles, self._offsets = roles, _offsets(found, each)
                 yield self._state(roles, each.timestamp_ms)
+            if roles == self._roles and found.log_start_offset > self._offsets.start:
+                self._offsets = replace(self._offsets, start=found.log_start_offset)
+                yield self._state(roles, _now_ms())
         elif self._roles is not None and roles.epoch == self._roles.epoch:
             return  # Within an epoch, the last report of the leader is newer than the metadata.
         if roles != self._roles:
@@ -166,14 +173,16 @@ async def _movements_of(
     return found if found.leader_id == leader else None
 
 
-def _offsets(leader: int, movement: Movement) -> _Offsets:
+def _offsets(found: Movements, movement: Movement) -> _Offsets:
     followers = {node: end for node, end in movement.followers if end >= 0}
     return _Offsets(
-        ends={leader: movement.written_offset, **followers},
+        ends={found.leader_id: movement.written_offset, **followers},
         flushed=movement.flushed_offset,
         watermark=movement.high_watermark,
         waiting=movement.waiting_requests,
         is_sampled=movement.is_sampled,
+        start=min(found.log_start_offset, movement.high_watermark),
+        epochs=found.epochs,
     )
 
 

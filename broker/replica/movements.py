@@ -31,6 +31,8 @@ MAX_PER_S: Final = 20
 ones are combined into one."""
 MAX_MOVEMENTS: Final = 500
 """Number of recorded changes of its offsets that are kept for a watched partition."""
+MAX_EPOCHS: Final = 100
+"""Number of the newest leader epochs that are reported for a watched partition."""
 FIRST_CHECK_S: Final = 0.002
 LAST_CHECK_S: Final = 0.1
 """A partition does not report flushes and the fetches of followers, so a watch polls for them. The
@@ -106,6 +108,8 @@ class PartitionWatch:
             partition.leader_epoch,
             partition.isr,
             tuple(each for each in self._movements if each.sequence >= from_sequence),
+            partition.log.log_start_offset,
+            tuple(partition.epochs.entries[-MAX_EPOCHS:]),
         )
 
     def _check(self) -> None:

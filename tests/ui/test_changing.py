@@ -18,13 +18,13 @@ async def test_a_topic_is_created_filled_and_deleted(page):
         "partition": 1,
     }
     written = await page.request("POST", "/api/topics/made/messages", record)
-    assert written == (200, {"partition": 1, "offset": 0})
+    assert written == (200, {"partition": 1, "offset": 0, "leader_epoch": 0})
     (message,) = (await page.get("/api/topics/made/messages"))["messages"]
     assert {name: message[name] for name in record} == record
 
     quick = {"value": {"text": "x"}, "partition": 1, "acks": 1}
     written = await page.request("POST", "/api/topics/made/messages", quick)
-    assert written == (200, {"partition": 1, "offset": 1})
+    assert written == (200, {"partition": 1, "offset": 1, "leader_epoch": 0})
 
     changes = {"retention.ms": None, "max.message.bytes": "2000"}
     assert (await page.request("PATCH", "/api/configs/topic/made", changes)).status == 200

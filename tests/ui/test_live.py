@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from minikafka import AdminClient, NewTopic, Producer
+from minikafka import AdminClient, NewTopic, Producer, TopicPartition
 from minikafka.protocol.control import Movement, Movements, NodeEvent
 from minikafka.ui import live, reading
 from minikafka.ui.live import LiveReader
@@ -66,6 +66,26 @@ async def test_a_record_moves_through_the_partition(page, shared_broker):
     async with page.session.get("/api/topics/moving/partitions/0/live") as response:
         first = await anext(values_of(response))
     assert first["ends"] == {"1": 1}, "a new page begins with the present, not with the past"
+
+
+async def test_deleted_records_are_a_state_although_no_end_moves(page, shared_broker):
+    path = "/api/topics/shortened"
+    assert (await page.request("POST", "/api/topics", {"name": "shortened"})).status == 200
+    for _ in range(2):
+        await page.request("POST", f"{path}/messages", {"partition": 0})
+    async with (
+        asyncio.timeout(DEADLINE_S),
+        page.session.get(f"{path}/partitions/0/live") as response,
+        AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin,
+    ):
+        states = values_of(response)
+        first = await anext(states)
+        assert (first["start"], first["epochs"]) == (0, [[0, 0]])
+        await admin.delete_records({TopicPartition("shortened", 0): 1})
+        async for state in states:
+            if state["start"]:
+                break
+    assert (state["start"], state["ends"]) == (1, {"1": 2})
 
 
 async def test_the_stream_of_a_deleted_topic_ends(page):

@@ -86,7 +86,7 @@ async def test_frozen_nodes_do_not_delay_a_record():
                 for node_id in {1, 2, 3} - {partitions[0]["leader"]}:
                     cluster.brokers[node_id].pause()
                 answer = await page.request("POST", "/api/topics/steady/messages", {"acks": 1})
-                assert answer == (200, {"partition": 0, "offset": 0})
+                assert answer == (200, {"partition": 0, "offset": 0, "leader_epoch": 0})
 
 
 async def test_records_are_shown_without_the_bootstrap_server():
