@@ -59,7 +59,7 @@ PACKAGES = (
     "tutorials",
     "ui",
 )
-OTHER_CODE = ("tests", "benchmarks", "website", "tutorials")
+OTHER_CODE = ("docs", "tests", "benchmarks", "tutorials")
 
 MAX_COLUMNS = 100
 
@@ -112,7 +112,7 @@ def parsed_files() -> Iterator[None]:
 @cache
 def documents() -> tuple[Path, ...]:
     """Every Markdown file of the project."""
-    return (*sorted(ROOT.glob("*.md")), *(p for d in ("docs", *OTHER_CODE) for p in under(d, "md")))
+    return (*sorted(ROOT.glob("*.md")), *(p for d in OTHER_CODE for p in under(d, "md")))
 
 
 def sources() -> Iterator[Path]:
@@ -209,7 +209,7 @@ def test_no_file_has_a_name_that_says_nothing():
 def test_windows_can_check_out_every_file():
     paths = [
         path
-        for folder in {*PACKAGES, *OTHER_CODE, "docs"}
+        for folder in {*PACKAGES, *OTHER_CODE}
         for path in (ROOT / folder).rglob("*")
         if "__pycache__" not in path.parts
     ]
@@ -529,7 +529,7 @@ def test_every_dependency_has_a_decision():
 @pytest.mark.parametrize("readme", ["README.md", "README.ko.md"])
 def test_the_readme_lists_the_top_folders(readme: str):
     listed = re.findall(r"^\| `(\w+)/` \|", text(ROOT / readme), re.MULTILINE)
-    assert sorted(listed) == sorted({*PACKAGES, *OTHER_CODE, "docs"})
+    assert sorted(listed) == sorted({*PACKAGES, *OTHER_CODE})
 
 
 def test_the_change_log_has_this_version():

@@ -3,7 +3,7 @@
 import ast
 import re
 
-from minikafka.website.build import EXCERPT, ROOT, source_of
+from minikafka.docs.website.build import EXCERPT, ROOT, source_of
 
 from ..support.documents import CODE_REFERENCE, is_code
 

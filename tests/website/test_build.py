@@ -7,9 +7,9 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from minikafka.website import build, notebooks, sources
+from minikafka.docs.website import build, notebooks, sources
 
-ORDER = (build.ROOT / "website/mkdocs.yml").read_text()
+ORDER = (build.ROOT / "docs/website/mkdocs.yml").read_text()
 LISTED = set(re.findall(r": (\S+\.md)$", ORDER, re.MULTILINE))
 LISTED_ELSEWHERE = "decisions/"
 """In internals.md."""
@@ -18,6 +18,11 @@ LISTED_ELSEWHERE = "decisions/"
 def test_the_order_has_all_pages_and_no_others() -> None:
     pages = {place for place in build.places().values() if place.endswith(".md")}
     assert {page for page in pages if not page.startswith(LISTED_ELSEWHERE)} == LISTED
+
+
+def test_only_the_styles_of_this_folder_are_copied_with_the_manual() -> None:
+    own = [name for name in build.places() if name.startswith("docs/website/")]
+    assert own == ["docs/website/site.css"]
 
 
 def test_links_lead_to_pages_or_to_sources(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -39,16 +44,16 @@ def test_links_lead_to_pages_or_to_sources(tmp_path: Path, monkeypatch: pytest.M
         ("[the log](log.md#recovery)", "[the log](log.md#recovery)"),
         ("[front](../README.md)", "[front](overview.md)"),
         ("[small](../tutorials/small_broker.py)", "[small](tutorials/small_broker.md)"),
-        ("[a test](../website/build.py)", "[a test](source/website/build.py.html)"),
+        ("[a test](website/build.py)", "[a test](source/docs/website/build.py.html)"),
         (
-            "`website/build.py::main`",
-            "[`website/build.py::main`](source/website/build.py.html#main)",
+            "`docs/website/build.py::main`",
+            "[`docs/website/build.py::main`](source/docs/website/build.py.html#main)",
         ),
-        ("[`a.py::B.c`](../website/build.py)", "[`a.py::B.c`](source/website/build.py.html#B.c)"),
+        ("[`a.py::B.c`](website/build.py)", "[`a.py::B.c`](source/docs/website/build.py.html#B.c)"),
         ("`broker/log/`", "[`broker/log/`](source/broker/log/__init__.py.html)"),
         ("`my_broker.py`, `broker`, `a/b`", "`my_broker.py`, `broker`, `a/b`"),
         ("[there](https://example.org/)", "[there](https://example.org/)"),
-        ("```\n[code](../website/build.py)\n```", "```\n[code](../website/build.py)\n```"),
+        ("```\n[code](website/build.py)\n```", "```\n[code](website/build.py)\n```"),
     ],
 )
 def test_a_link_is_moved(link: str, moved: str) -> None:
@@ -56,7 +61,7 @@ def test_a_link_is_moved(link: str, moved: str) -> None:
 
 
 def test_a_listed_function_becomes_its_source() -> None:
-    link = "[`website/build.py::main`](../website/build.py)"
+    link = "[`docs/website/build.py::main`](website/build.py)"
     assert build.with_excerpts(f"- see {link}") == f"- see {link}"
     assert build.with_excerpts(f"- {link}").partition("\n")[2] == f"{getsource(build.main)}```\n"
     with pytest.raises(KeyError, match="gone"):
@@ -65,10 +70,10 @@ def test_a_listed_function_becomes_its_source() -> None:
 
 def test_a_linked_source_has_a_page_with_its_definitions(tmp_path: Path) -> None:
     (tmp_path / "a.md").write_text(
-        "[a](source/tutorials/demos/shop.html) [b](source/website/build.py.html)"
+        "[a](source/tutorials/demos/shop.html) [b](source/docs/website/build.py.html)"
     )
     sources.write_sources(tmp_path)
-    source = (tmp_path / "source/website/build.py.html").read_text()
+    source = (tmp_path / "source/docs/website/build.py.html").read_text()
     assert {"ROOT", "main"} <= set(re.findall(r'id="(\w+)"', source))
     assert "<details" not in source  # Its strings are text.
     folder = tmp_path / "source/tutorials/demos/shop.html"

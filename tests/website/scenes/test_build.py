@@ -5,12 +5,12 @@ import sys
 
 import pytest
 
-from minikafka.website.scenes.build import _sources
+from minikafka.docs.website.scenes.build import _sources
 
 pytestmark = pytest.mark.slow
 
 IMPORTED = """
-import sys, minikafka.website.scenes.server
+import sys, minikafka.docs.website.scenes.server
 print(*(each for each in sys.modules if each.startswith("minikafka")))
 """
 

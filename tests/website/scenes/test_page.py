@@ -11,8 +11,8 @@ from collections.abc import Iterator
 import pytest
 from playwright.sync_api import FrameLocator, Locator, expect
 
+from minikafka.docs.website.scenes.build import PYODIDE
 from minikafka.tutorials.checker.files import naive, solved
-from minikafka.website.scenes.build import PYODIDE
 
 from ...support.checkout import ROOT
 from ...support.waiting import DEADLINE_MS
@@ -37,7 +37,7 @@ expect.set_options(timeout=DEADLINE_MS)
 
 @pytest.fixture(scope="module")
 def site() -> Iterator[Site]:
-    subprocess.run([sys.executable, "-m", "minikafka.website.build"], cwd=ROOT, check=True)
+    subprocess.run([sys.executable, "-m", "minikafka.docs.website.build"], cwd=ROOT, check=True)
     with visit(ROOT / "build/site") as site:
         yield site
 

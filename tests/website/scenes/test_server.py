@@ -1,6 +1,6 @@
 """What the scenes do, in simulated time and without a browser."""
 
-from minikafka.website.scenes.server import FIRST_RECORDS
+from minikafka.docs.website.scenes.server import FIRST_RECORDS
 
 RECORDS = "/api/topics/orders/messages"
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.website.scenes.server import Server
+from minikafka.docs.website.scenes.server import Server
 
 SLICE_S = 0.25
 MAX_SLICES = 400

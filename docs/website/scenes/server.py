@@ -17,13 +17,13 @@ from contextlib import aclosing
 from typing import Any, Final
 from urllib.parse import parse_qsl, urlsplit
 
-from ...client.admin import AdminClient, NewTopic
-from ...client.errors import KafkaError
-from ...ui.changing import ClusterChanger
-from ...ui.flow.control import FlowControl
-from ...ui.live import LiveReader
-from ...ui.reading import ClusterReader, Fields
-from ...ui.records import RecordReader, parse_query
+from ....client.admin import AdminClient, NewTopic
+from ....client.errors import KafkaError
+from ....ui.changing import ClusterChanger
+from ....ui.flow.control import FlowControl
+from ....ui.live import LiveReader
+from ....ui.reading import ClusterReader, Fields
+from ....ui.records import RecordReader, parse_query
 from .simulation import NODE_IDS, SimulatedNodes, Simulation
 
 TOPIC: Final = "orders"

@@ -94,7 +94,7 @@ def is_import(statement: ast.stmt) -> bool:
 
 
 def output_fence(title: str, *, is_prose: bool = False) -> str:
-    """The first line of a block of output, which docs/site.css sets apart from code."""
+    """The first line of a block of output, which site.css sets apart from code."""
     classes = ".output .prose" if is_prose else ".output"
     return f'```{{ .text {classes} .no-copy title="{title}" }}'
 

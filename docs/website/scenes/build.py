@@ -26,11 +26,11 @@ from tempfile import TemporaryDirectory
 from typing import Final
 from zipfile import ZipFile
 
-from ...tutorials.checker.files import FILES, naive
+from ....tutorials.checker.files import FILES, naive
 from ..languages import language_of
 
 HERE: Final = Path(__file__).parent
-ROOT: Final = HERE.parent.parent
+ROOT: Final = HERE.parents[2]
 PYODIDE: Final = Path.home() / ".cache/minikafka/pyodide-314.0.8/node_modules/pyodide"
 """`make pyodide` installs it here."""
 PACKAGES: Final = (
@@ -45,7 +45,7 @@ PACKAGES: Final = (
 )
 OTHERS: Final = (
     "*.py",
-    "website/**/*.py",
+    "docs/website/**/*.py",
     "testing/*.py",
     "tests/__init__.py",
     "tests/support/__init__.py",
@@ -59,8 +59,8 @@ CHECKER: Final = (
     "tutorials/checks/missing.py",
     "tutorials/language.py",
     "tutorials/ko/sentences.txt",
-    "website/**/__init__.py",
-    "website/scenes/exercise.py",
+    "docs/website/**/__init__.py",
+    "docs/website/scenes/exercise.py",
 )
 
 SCENE: Final = re.compile(r"^<!-- scene: ([\w-]+) -->$(?:\n!\[.*)?", re.MULTILINE)

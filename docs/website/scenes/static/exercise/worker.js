@@ -5,7 +5,7 @@
 
 import { startPython } from "../python.js";
 
-const started = startPython("checker.zip").then((python) => python.pyimport("minikafka.website.scenes.exercise"));
+const started = startPython("checker.zip").then((python) => python.pyimport("minikafka.docs.website.scenes.exercise"));
 
 onmessage = async ({ data }) => {
   try {

@@ -22,8 +22,8 @@ async function start() {
   const pyodide = await startPython("scenes.zip");
   return pyodide.runPython(`
     import gc
-    import minikafka.website.scenes.stand_ins
-    from minikafka.website.scenes.server import Server
+    import minikafka.docs.website.scenes.stand_ins
+    from minikafka.docs.website.scenes.server import Server
     gc.freeze()
     Server(), gc.collect
   `);

@@ -20,7 +20,7 @@ UNCHECKED_HEADER: Final = MAGIC_NUMBER + (1).to_bytes(4, "little") + bytes(8)
 """The header of bytecode that is valid without its source (PEP 552)."""
 TRIAL_S: Final = 5
 UNUSED: Final = re.compile(
-    r"minikafka/(registry|testing|tests|website)/|encodings/(cp|iso|mac)"
+    r"minikafka/(docs|registry|testing|tests)/|encodings/(cp|iso|mac)"
     r"|(_pyrepl|argparse|doctest|mailbox|optparse|pdb|pydoc|tarfile|unittest|wsgiref|xml|xmlrpc)\b"
 )
 """Files that no scene imports later, if it has not done so at its start."""

@@ -1,4 +1,4 @@
-# The site of the documents: `make docs` (website/build.py puts the pages together first).
+# The site of the documents: `make docs` (docs/website/build.py puts the pages together first).
 site_name: minikafka
 site_description: A message broker in Python that speaks Apache Kafka's protocol
 docs_dir: pages  # in build/, where a copy of this file is used

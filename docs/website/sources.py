@@ -18,7 +18,7 @@ from pygments import highlight
 from pygments.formatters import HtmlFormatter
 from pygments.lexers import PythonLexer, TextLexer
 
-ROOT: Final = Path(__file__).parent.parent
+ROOT: Final = Path(__file__).parents[2]
 LINKED: Final = re.compile(r"\]\((?:\.\./)*source/([^)#\s]+)\.html")
 LISTED: Final = (".py", ".json")
 """The kinds of files on the page of a folder."""

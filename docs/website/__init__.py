@@ -6,6 +6,7 @@ notebooks   turns a notebook into a page
 sources     turns each source file that a page links to into a page
 scenes/     the clusters that run in the visitor's browser
 mkdocs.yml  the theme, and the order of the pages
+site.css    what the site adds to the theme
 
 This folder is not installed.
 """

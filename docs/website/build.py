@@ -1,4 +1,4 @@
-"""Builds the site of the documents: `make docs`, or `python -m minikafka.website.build`.
+"""Builds the site of the documents: `make docs`, or `python -m minikafka.docs.website.build`.
 
     docs/, README.md, notebooks  ──pages──>  build/pages  ──zensical──>  build/site
 
@@ -25,7 +25,7 @@ from .notebooks import output_fence, page_of
 from .scenes.build import build_scenes, with_exercises, with_scenes
 from .sources import place_of, write_sources
 
-ROOT: Final = Path(__file__).parent.parent
+ROOT: Final = Path(__file__).parents[2]
 PAGES: Final = ROOT / "build/pages"
 FRONT: Final = {
     "README.md": "overview.md",
@@ -35,6 +35,7 @@ FRONT: Final = {
     "benchmarks/README.md": "benchmarks.md",
     "docs/README.md": "index.md",
     "docs/README.ko.md": "index.ko.md",
+    "docs/website/site.css": "site.css",
     "tutorials/README.md": "tutorials/index.md",
     "tutorials/choosing_values.md": "tutorials/choosing_values.md",
     "tutorials/demos/README.md": "tutorials/demos.md",
@@ -45,8 +46,8 @@ FRONT: Final = {
     "tutorials/ko/choosing_values.md": "tutorials/ko/choosing_values.md",
     "tutorials/ko/interview_questions.md": "tutorials/ko/interview_questions.md",
 }
-"""Files with a page of another name."""
-COPIED: Final = (".md", ".gif", ".png", ".svg", ".css")
+"""Files that have another name on the site."""
+COPIED: Final = (".md", ".gif", ".png", ".svg")
 """The kinds of files in docs/ that are on the site."""
 
 LINK: Final = re.compile(r"(!?)\[((?:[^\[\]]|\[[^\]]*\])*)\]\(([^)\s]+)\)")
@@ -158,7 +159,7 @@ def main() -> int:
     if MERMAID.exists():
         shutil.copy(MERMAID, PAGES)
     # The builder reads and writes only below the folder of its configuration.
-    shutil.copy(ROOT / "website/mkdocs.yml", PAGES.parent)
+    shutil.copy(ROOT / "docs/website/mkdocs.yml", PAGES.parent)
     zensical = Path(sys.executable).with_name("zensical")
     command = [str(zensical), "build", "--clean", "--strict", "--config-file", "mkdocs.yml"]
     status = subprocess.run(command, cwd=PAGES.parent, check=False).returncode

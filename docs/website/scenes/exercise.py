@@ -3,9 +3,9 @@
 import json
 from collections.abc import Iterator
 
-from ...tutorials.checker.search import search
-from ...tutorials.checker.story import EPOCH_COLORS, Story
-from ...tutorials.language import translated
+from ....tutorials.checker.search import search
+from ....tutorials.checker.story import EPOCH_COLORS, Story
+from ....tutorials.language import translated
 
 
 def check(chapter: int, source: str, last_failure: str, language: str) -> Iterator[str]:

@@ -9,12 +9,12 @@ from itertools import combinations
 from random import Random
 from typing import Any, Final
 
-from ...broker.runtime.events import ROOT_LOGGER
-from ...broker.runtime.process import WallClock
-from ...tests.sim.cluster import SimulatedCluster, node_host, voters
-from ...tests.sim.machine import Machine
-from ...tests.sim.process import PROCESS
-from ...ui.nodes import NodeController
+from ....broker.runtime.events import ROOT_LOGGER
+from ....broker.runtime.process import WallClock
+from ....tests.sim.cluster import SimulatedCluster, node_host, voters
+from ....tests.sim.machine import Machine
+from ....tests.sim.process import PROCESS
+from ....ui.nodes import NodeController
 
 NODES: Final = 3
 NODE_IDS: Final = range(1, NODES + 1)

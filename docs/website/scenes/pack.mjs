@@ -14,7 +14,7 @@ try {
     import sys
     library = next(each for each in sys.path if each.endswith(".zip"))
     sys.path.append("/scenes.zip")
-    from minikafka.website.scenes.pack import compile_archive, try_scenes
+    from minikafka.docs.website.scenes.pack import compile_archive, try_scenes
     try_scenes()
     compile_archive("/scenes.zip", "/tmp/scenes.zip")
     compile_archive(library, "/tmp/python_stdlib.zip")
