@@ -43,6 +43,8 @@ PACKAGES: Final = (
     "transport",
     "ui",
 )
+LIBRARIES: Final = ("msgpack", "typing-extensions")
+"""The dependencies that the scenes import. msgpack also works without its C extension."""
 OTHERS: Final = (
     "*.py",
     "docs/website/**/*.py",
@@ -135,8 +137,8 @@ def _write_runtime(target: Path) -> None:
 def _sources() -> Iterator[tuple[Path, str]]:
     """Yield each file that a scene may import, with its name in the archive."""
     yield from _own_files(*OTHERS, *(f"{each}/**/*.py" for each in PACKAGES))
-    for file in distribution("msgpack").files or ():  # It also works without its C extension.
-        if file.suffix == ".py" or file.name == "COPYING":
+    for file in (file for each in LIBRARIES for file in distribution(each).files or ()):
+        if file.suffix == ".py" or file.name in ("COPYING", "LICENSE"):
             yield Path(file.locate()), file.as_posix()
 
 

@@ -10,8 +10,12 @@ from minikafka.docs.website.scenes.build import _sources
 pytestmark = pytest.mark.slow
 
 IMPORTED = """
-import sys, minikafka.docs.website.scenes.server
-print(*(each for each in sys.modules if each.startswith("minikafka")))
+import sys
+known = {*sys.modules, *sys.stdlib_module_names} - {"minikafka"}
+import minikafka.docs.website.scenes.server
+for name, module in sys.modules.items():
+    if name.split(".")[0] not in known and str(vars(module).get("__file__")).endswith(".py"):
+        print(name)
 """
 
 
