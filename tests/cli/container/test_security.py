@@ -177,7 +177,7 @@ def test_the_registry_is_not_more_open_than_its_listener(root: Path, protocol: s
     }
     if protocol == "SSL":  # Clients need a certificate, for which the registry cannot ask.
         environment["KAFKA_SSL_CLIENT_AUTH"] = "required"
-        del environment["KAFKA_SASL_ENABLED_MECHANISMS"], environment["KAFKA_OPTS"]
+        del environment["KAFKA_OPTS"]
     else:  # The registry has no file for its HTTPS, and would get the passwords as plain text.
         chain, key = identity()
         del environment["KAFKA_SSL_KEYSTORE_FILENAME"], environment["KAFKA_SSL_KEY_CREDENTIALS"]
