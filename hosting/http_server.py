@@ -1,13 +1,11 @@
 """A small HTTP/1.1 server, for the metrics port, the test kit and the Schema Registry.
 
-A subclass sets the `Limits`, responds to each request, and gives errors their format. The requests
-of a connection run one after the other. A request that is too large, or not HTTP, gets an error and
-ends its connection.
+`h11` parses and writes the messages. A subclass sets the `Limits`, responds to each request, and
+gives errors their format. The requests of a connection run one after the other. A request that is
+too large, or not HTTP, gets an error and ends its connection.
 
 At the limit of connections, a new one replaces an old one, so that idle connections cannot make a
 health check fail.
-
-Left out: `Expect: 100-continue`.
 """
 
 import asyncio
@@ -17,7 +15,10 @@ from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+import h11
+
 from .descriptors import first_refused_descriptor
+from .printable import shortened
 
 if TYPE_CHECKING:
     from socket import socket
@@ -28,6 +29,7 @@ RESERVED_CONNECTIONS: Final = 4
 LINGER_S: Final = 5.0
 """Time for a client to finish sending a request that is refused."""
 DISCARD_BYTES: Final = 1 << 20
+MAX_REASON_CHARACTERS: Final = 100
 PLAIN_TEXT: Final = "text/plain; charset=utf-8"
 
 
@@ -51,18 +53,14 @@ class Request(NamedTuple):
     method: str
     target: str
     """The path with its query, as sent."""
-    headers: list[str]
+    headers: Sequence[tuple[bytes, bytes]]
+    """The names are in lower case."""
     body: bytes = b""
 
-    def header_values(self, name: str) -> list[str]:
-        """Return the values of all headers with this name; name and values are in lower case."""
-        fields = (header.lower().partition(":") for header in self.headers)
-        return [value.strip() for each, _, value in fields if each == name]
-
     def header(self, name: str) -> str | None:
-        """Return the value of the first header with this name, which is in lower case, as sent."""
-        fields = (header.partition(":") for header in self.headers)
-        return next((value.strip() for each, _, value in fields if each.lower() == name), None)
+        """Return the value of the first header with this name, which is in lower case."""
+        values = (value for each, value in self.headers if each == name.encode())
+        return next((value.decode("latin-1") for value in values), None)
 
 
 class Response(NamedTuple):
@@ -72,15 +70,7 @@ class Response(NamedTuple):
     parts: Sequence[bytes]
     """The body. A large one has several parts, since joining them would take milliseconds."""
     content_type: str = PLAIN_TEXT
-    headers: Sequence[str] = ()
-
-
-class _Unreadable(Exception):
-    """A request cannot be read to its end, so no further one can follow on its connection."""
-
-    def __init__(self, status: HTTPStatus, reason: str) -> None:
-        super().__init__(reason)
-        self.status = status
+    headers: Sequence[tuple[str, str]] = ()
 
 
 @dataclass(slots=True)
@@ -173,36 +163,21 @@ class HttpServer(ABC):
     async def _serve_requests(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        is_last = False
+        messages = _Messages(reader, writer, self._limits)
         try:
-            while not is_last:
-                request = await _read_request(reader, self._limits)
+            while True:
+                request = await messages.read()
                 self._connections[reader].has_request = True
-                is_last = not self._limits.body_bytes
-                await self._send(writer, await self.respond(request), is_last=is_last)
-        except asyncio.IncompleteReadError:
+                await messages.send(await self.respond(request))
+                if not messages.expect_next():
+                    return
+        except EOFError:
             pass  # The client sends no more.
         except _Unreadable as error:
-            await self._send(writer, self.refusal(error.status, str(error)), is_last=True)
+            await messages.send(self.refusal(error.status, str(error)))
             if writer.can_write_eof():  # TLS cannot.
                 writer.write_eof()
             await _discard_rest(reader)
-
-    async def _send(
-        self, writer: asyncio.StreamWriter, response: Response, *, is_last: bool
-    ) -> None:
-        lines = [
-            f"HTTP/1.1 {response.status.value} {response.status.phrase}",
-            f"Content-Type: {response.content_type}",
-            f"Content-Length: {sum(map(len, response.parts))}",
-            "Cache-Control: no-store",
-            "X-Content-Type-Options: nosniff",
-            *(["Connection: close"] if is_last else []),
-            *response.headers,
-        ]
-        async with asyncio.timeout(self._limits.response_timeout_s):
-            writer.writelines(["\r\n".join([*lines, "", ""]).encode(), *response.parts])
-            await writer.drain()
 
 
 async def _discard_rest(reader: asyncio.StreamReader) -> None:
@@ -212,49 +187,93 @@ async def _discard_rest(reader: asyncio.StreamReader) -> None:
             pass
 
 
-async def _read_request(reader: asyncio.StreamReader, limits: Limits) -> Request:
-    """Return the next request; raises _Unreadable, TimeoutError and IncompleteReadError."""
-    try:
-        async with asyncio.timeout(limits.request_timeout_s):
-            request = _parse_head(await reader.readuntil(b"\r\n\r\n"))
-            if not limits.body_bytes:
+class _Unreadable(Exception):
+    """A request cannot be read to its end, so no further one can follow on its connection."""
+
+    def __init__(self, status: HTTPStatus, reason: str) -> None:
+        super().__init__(reason)
+        self.status = status
+
+
+class _Messages:
+    """Reads the requests of one connection within the limits, and writes their responses."""
+
+    def __init__(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, limits: Limits
+    ) -> None:
+        self._reader, self._writer, self._limits = reader, writer, limits
+        self._http = h11.Connection(h11.SERVER, max_incomplete_event_size=limits.head_bytes - 1)
+        self._method = ""
+
+    async def read(self) -> Request:
+        """Return the next request; raises _Unreadable, TimeoutError and EOFError."""
+        async with asyncio.timeout(self._limits.request_timeout_s):
+            head = await self._next_event()
+            if not isinstance(head, h11.Request) or not head.http_version.startswith(b"1."):
+                raise _Unreadable(HTTPStatus.BAD_REQUEST, "the request is not in HTTP/1.1")
+            self._method = head.method.decode()
+            request = Request(self._method, head.target.decode(), list(head.headers))
+            if not self._limits.body_bytes:
                 return request
-            return request._replace(body=await _read_body(reader, request, limits.body_bytes))
-    except asyncio.LimitOverrunError as error:
-        reason = f"the headers are larger than {limits.head_bytes} bytes"
-        raise _Unreadable(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, reason) from error
-    except ValueError as error:
-        reason = "the length of the body or of a chunk is invalid"
-        raise _Unreadable(HTTPStatus.BAD_REQUEST, reason) from error
+            self._check_size(int(request.header("content-length") or 0))
+            if self._http.they_are_waiting_for_100_continue:
+                self._write(h11.InformationalResponse(status_code=100, headers=[]))
+            body = bytearray()
+            while isinstance(part := await self._next_event(), h11.Data):
+                body += part.data
+                self._check_size(len(body))
+            return request._replace(body=bytes(body))
 
+    async def send(self, response: Response) -> None:
+        """Send a response, which is the last one unless its request was read to its end."""
+        status, is_last = response.status, self._http.their_state in (h11.SEND_BODY, h11.ERROR)
+        headers = [
+            ("Content-Type", response.content_type),
+            ("Content-Length", str(sum(map(len, response.parts)))),
+            ("Cache-Control", "no-store"),
+            ("X-Content-Type-Options", "nosniff"),
+            *([("Connection", "close")] if is_last else []),
+            *response.headers,
+        ]
+        head = h11.Response(status_code=status, reason=status.phrase, headers=headers)
+        body = () if self._method == "HEAD" else response.parts
+        self._write(head, *map(h11.Data, body), h11.EndOfMessage())
+        async with asyncio.timeout(self._limits.response_timeout_s):
+            await self._writer.drain()
 
-def _parse_head(head: bytes) -> Request:
-    request_line, *headers = head.decode("latin-1").split("\r\n")
-    match request_line.split(" "):
-        case [method, target, version] if version.startswith("HTTP/1."):
-            return Request(method, target, headers)
-        case _:
-            raise _Unreadable(HTTPStatus.BAD_REQUEST, "the request is not in HTTP/1.1")
+    def expect_next(self) -> bool:
+        """Prepare for another request; return False if the connection has to end instead."""
+        if self._http.states != {h11.CLIENT: h11.DONE, h11.SERVER: h11.DONE}:
+            return False
+        self._http.start_next_cycle()
+        self._method = ""
+        return True
 
+    async def _next_event(self) -> object:
+        try:
+            while (event := self._http.next_event()) is h11.NEED_DATA:
+                # h11 limits only incomplete headers, so it must never get more than the limit.
+                room_bytes = self._limits.head_bytes - len(self._http.trailing_data[0])
+                if not (data := await self._reader.read(room_bytes)):
+                    raise EOFError
+                self._http.receive_data(data)
+        except h11.RemoteProtocolError as error:
+            status = HTTPStatus(error.error_status_hint)
+            reason = (
+                f"the request is not valid HTTP: {shortened(str(error), MAX_REASON_CHARACTERS)}"
+            )
+            if status is HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE:
+                reason = f"the headers are larger than {self._limits.head_bytes} bytes"
+            raise _Unreadable(status, reason) from None
+        except ValueError:  # h11 lets `int` fail for a length with thousands of digits.
+            raise _Unreadable(HTTPStatus.BAD_REQUEST, "the length of the body is invalid") from None
+        return event
 
-async def _read_body(reader: asyncio.StreamReader, request: Request, max_bytes: int) -> bytes:
-    """Return the body of a request; raises ValueError if it is malformed, and _Unreadable."""
-    if "chunked" not in request.header_values("transfer-encoding"):
-        lengths = request.header_values("content-length")
-        size_bytes = int(lengths[0]) if lengths else 0
-        _check_size(size_bytes, max_bytes)
-        return await reader.readexactly(size_bytes)
-    body = bytearray()
-    while size_bytes := int((await reader.readline()).partition(b";")[0], 16):
-        _check_size(len(body) + size_bytes, max_bytes)
-        body += await reader.readexactly(size_bytes)
-        await reader.readline()
-    while await reader.readline() not in (b"\r\n", b""):
-        pass  # Further headers may follow the last chunk.
-    return bytes(body)
+    def _write(self, *events: h11.Event) -> None:
+        parts = (self._http.send_with_data_passthrough(each) or () for each in events)
+        self._writer.writelines([part for each in parts for part in each])
 
-
-def _check_size(size_bytes: int, max_bytes: int) -> None:
-    if size_bytes > max_bytes:
-        reason = f"the body is larger than {max_bytes} bytes"
-        raise _Unreadable(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, reason)
+    def _check_size(self, size_bytes: int) -> None:
+        if size_bytes > self._limits.body_bytes:
+            reason = f"the body is larger than {self._limits.body_bytes} bytes"
+            raise _Unreadable(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, reason)

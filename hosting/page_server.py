@@ -39,13 +39,13 @@ class PageServer(HttpServer):
 
     async def respond(self, request: Request) -> Response:
         """Return the page, unless the host or the method is wrong."""
-        hosts = map(without_port, request.header_values("host"))
-        if self._is_local and not all(map(is_loopback, hosts)):
+        host = request.header("host")  # HTTP/1.0 needs none.
+        if self._is_local and host is not None and not is_loopback(without_port(host.lower())):
             reason = "this address only serves requests to localhost"
             return self.refusal(HTTPStatus.FORBIDDEN, reason)
         if request.method != "GET":
             refusal = self.refusal(HTTPStatus.METHOD_NOT_ALLOWED, "only GET is supported")
-            return refusal._replace(headers=["Allow: GET"])
+            return refusal._replace(headers=[("Allow", "GET")])
         try:
             return await self._get_page(request.target.partition("?")[0])
         except Exception:

@@ -1,4 +1,4 @@
-r"""Makes text from clients safe for a terminal. PURE.
+r"""Makes text from clients safe for a terminal, and short. PURE.
 
 Clients choose group ids, client ids and transactional ids, and any character is valid in them. A
 terminal would execute an escape sequence in such a name, and show a newline as another row.
@@ -12,3 +12,9 @@ def printable(text: str) -> str:
     if text.isprintable():
         return text
     return "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
+
+
+def shortened(text: str, length: int) -> str:
+    """Return at most `length` characters, with escapes for the lone surrogates that JSON allows."""
+    text = text[: length + 1].encode(errors="backslashreplace").decode()
+    return text if len(text) <= length else f"{text[: length - 1]}…"

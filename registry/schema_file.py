@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 from typing import Any, Final
 
-from ..hosting.text_files import text_encoding
+from ..hosting.text_files.text_encoding import decode
 from .formats import json_text
 from .formats.parsing import MAX_SCHEMA_CHARACTERS, check_limits, short_errors
 from .schema import AVRO, JSON, PROTOBUF, Schema, schema_of
@@ -50,11 +50,9 @@ def _text_of(path: Path) -> str:
             data = file.read(MAX_FILE_BYTES + 1)
         if len(data) > MAX_FILE_BYTES:
             raise ValueError(f"it has more than {MAX_SCHEMA_CHARACTERS} characters")
-        return text_encoding.unify_line_ends(text_encoding.decode(data))
+        return decode(data, "the file")
     except OSError as error:
         raise ValueError(f"cannot read the file: {error.strerror}") from error
-    except UnicodeDecodeError as error:
-        raise ValueError("the file is neither UTF-8 nor UTF-16: save it as UTF-8") from error
 
 
 def _json_of(text: str) -> Any:

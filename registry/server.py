@@ -92,7 +92,7 @@ class RegistryServer(HttpServer):
         self._refuse_pages(request)
         path, _, query = request.target.partition("?")
         try:
-            raw = path.encode("latin-1").decode().removesuffix("/").lstrip("/").split("/")
+            raw = path.removesuffix("/").lstrip("/").split("/")
             parts = [unquote(each, errors="strict") for each in raw]
         except UnicodeDecodeError as error:
             raise RegistryError(Code.BAD_REQUEST, "The path is not UTF-8") from error
@@ -175,7 +175,9 @@ def _content_type(accept: str) -> str:
 
 def _failure(status: HTTPStatus, code: int, message: str) -> Response:
     is_anonymous = status is HTTPStatus.UNAUTHORIZED
-    headers = ['WWW-Authenticate: Basic realm="minikafka", charset="UTF-8"'] if is_anonymous else []
+    headers = (
+        [("WWW-Authenticate", 'Basic realm="minikafka", charset="UTF-8"')] if is_anonymous else []
+    )
     return Response(
         status, [_json({"error_code": code, "message": message})], CONTENT_TYPE, headers
     )

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from ...hosting.text_files.pem import decode
+from ...hosting.text_files.text_encoding import decode
 
 AUTHORITY_LIFETIME: Final = timedelta(days=20 * 365)
 NODE_LIFETIME: Final = timedelta(days=730)
@@ -70,7 +70,7 @@ def new_authority(now: datetime) -> Identity:
 def authorities_in(truststore: bytes) -> list[bytes]:
     """Return the certificates in a text, the oldest first; none if one of them is damaged."""
     try:
-        found = x509.load_pem_x509_certificates(decode(truststore).encode())
+        found = x509.load_pem_x509_certificates(decode(truststore, "the truststore").encode())
     except ValueError:
         return []
     found.sort(key=lambda each: each.not_valid_before_utc)

@@ -16,7 +16,6 @@ connection needs no PBKDF2, and a new credential makes it useless.
 import asyncio
 import hashlib
 import hmac
-import re
 import secrets
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
@@ -24,6 +23,7 @@ from weakref import WeakValueDictionary
 
 from ...hosting.text_files import pem
 from ...hosting.text_files.placeholders import is_placeholder
+from ...hosting.text_files.text_encoding import decode
 from ...protocol.scram import HASHES, MIN_ITERATIONS, Credential, credential_of, salt_password
 from ..config.broker import NODE_USER
 from ..config.options import ConfigError
@@ -50,15 +50,13 @@ def read_first_user(path: str) -> Credentials:
 def read_name_and_password(path: str) -> tuple[str, str]:
     """Return the content of the first user's file; raises ConfigError."""
     try:
-        text = pem.decode(pem.read_file(path))
+        text = decode(pem.read_file(path), path)
     except ValueError as error:
         raise ConfigError(f"option 'sasl.first.user.file': {error}") from None
-    lines = [line for line in re.split(r"[\r\n]", text) if line.strip()]
+    lines = [line for line in text.split("\n") if line.strip()]
     name, _, password = lines[0].partition(":") if len(lines) == 1 else ("", "", "")
-    if not name or not password or "\0" in lines[0] or "\ufffd" in lines[0]:
-        raise ConfigError(
-            f"option 'sasl.first.user.file': {path} must have one line NAME:PASSWORD, in UTF-8"
-        )
+    if not name or not password:
+        raise ConfigError(f"option 'sasl.first.user.file': {path} must have one line NAME:PASSWORD")
     if name != name.strip() or password != password.strip():  # No client's file could have them.
         raise ConfigError(
             f"option 'sasl.first.user.file': {path} must have NAME:PASSWORD without white space "

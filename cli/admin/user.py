@@ -14,7 +14,7 @@ import click
 from ...client.admin import AdminClient
 from ...hosting.system.terminal import is_terminal
 from ...hosting.text_files.placeholders import is_placeholder
-from ...hosting.text_files.text_encoding import decode, unify_line_ends
+from ...hosting.text_files.text_encoding import decode
 from ...protocol.acls import Acl, AclFilter
 from ...protocol.errors import KafkaError
 from ...protocol.scram import HASHES, MAX_ITERATIONS, MIN_ITERATIONS
@@ -202,17 +202,11 @@ def read_password(content: bytes) -> str:
     """Return the password in a text file; raises ValueError, whose message does not quote it."""
     if len(content) > MAX_FILE_BYTES:
         raise ValueError(f"it has more than {MAX_FILE_BYTES} bytes")
-    try:
-        text = decode(content)
-    except UnicodeDecodeError:
-        raise ValueError("it is not text in UTF-8 or UTF-16") from None
-    lines = [each for each in unify_line_ends(text).split("\n") if each.strip()]
+    lines = [each for each in decode(content, "it").split("\n") if each.strip()]
     if len(lines) != 1:
         raise ValueError(f"it must have one line, but has {len(lines)}")
     if lines[0] != lines[0].strip():
         raise ValueError("the line begins or ends with white space; remove it")
-    if "\0" in lines[0]:
-        raise ValueError("the line has a NUL character, which clients cannot send")
     if is_placeholder(lines[0]):
         raise ValueError("the line is a placeholder; write the password itself")
     return lines[0]

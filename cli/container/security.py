@@ -16,7 +16,7 @@ from typing import Final
 from ...broker.config.broker import SECURITY_PROTOCOLS, BrokerConfig, split_list
 from ...broker.config.options import ConfigError
 from ...hosting.text_files.placeholders import resolve
-from ...hosting.text_files.text_encoding import decode, unify_line_ends
+from ...hosting.text_files.text_encoding import decode
 from ...protocol.sasl import JAAS_STRING, without_comments
 
 SECRETS: Final = "etc/kafka/secrets"
@@ -134,9 +134,10 @@ def read_jaas_file(text: str, file: Path) -> dict[str, list[str]]:
 
 def _read(path: Path, variable: str) -> str:
     """The message has no path: people put the password itself into the variable by mistake."""
+    file = f"the file that {variable} names"
     try:
-        return unify_line_ends(decode(path.read_bytes()))
+        return decode(path.read_bytes(), file)
     except OSError as error:
-        raise ConfigError(f"cannot read the file that {variable} names: {error.strerror}") from None
-    except UnicodeDecodeError:
-        raise ConfigError(f"the file that {variable} names is not text in UTF-8") from None
+        raise ConfigError(f"cannot read {file}: {error.strerror}") from None
+    except ValueError as error:
+        raise ConfigError(str(error)) from None

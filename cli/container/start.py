@@ -212,13 +212,13 @@ def _configure(root: Path, properties: Mapping[str, str]) -> tuple[Path, list[st
 def _read_mounted(file: Path) -> dict[str, str]:
     """Return the properties in a file that need not exist; raises ConfigError."""
     try:
-        return read_properties(decode(file.read_bytes()))
+        return read_properties(decode(file.read_bytes(), file))
     except FileNotFoundError:
         return {}
     except OSError as error:
         raise ConfigError(f"cannot read {file}: {error.strerror}") from None
-    except UnicodeDecodeError:
-        raise ConfigError(f"{file} is not UTF-8: save it in that encoding") from None
+    except ValueError as error:
+        raise ConfigError(str(error)) from None
 
 
 def _write_properties(root: Path, properties: Mapping[str, str]) -> Path:

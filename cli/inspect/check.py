@@ -11,7 +11,9 @@ Green operations succeeded, red ones failed, and the result of amber ones is unk
 """
 
 import gc
+import re
 import textwrap
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
@@ -24,7 +26,7 @@ from ...history.evidence import Promises
 from ...history.finding import Finding
 from ...history.timeline import describe
 from ...hosting.installation import how_to_install
-from ...hosting.text_files.text_encoding import START_BYTES, encoding_of
+from ...hosting.text_files.text_encoding import decode
 from ...tutorials.labs import pictures
 from ..command import output_option
 from ..failure import WRONG_USAGE, Failure
@@ -122,16 +124,21 @@ def _judge(history: Path, promises: Promises) -> Report:
     # for cycles takes as long as the checks.
     gc.disable()
     try:
-        with history.open("rb") as file:
-            encoding = encoding_of(file.read(START_BYTES))
-        with history.open(encoding=encoding) as lines:
-            return judge(parse_events(lines), promises)
+        return judge(parse_events(_lines(history)), promises)
     except MalformedHistory as error:
         raise BadHistory(f"{history}, {error}") from error
-    except UnicodeDecodeError as error:
-        raise BadHistory(f"{history} is not UTF-8: save it in that encoding") from error
     finally:
         gc.enable()
+
+
+def _lines(history: Path) -> Iterator[str]:
+    try:
+        text = decode(history.read_bytes(), history)
+    except ValueError as error:
+        raise BadHistory(str(error)) from None
+    yield from (
+        line[0] for line in re.finditer(r".*\n|.+", text)
+    )  # A list would double the memory.
 
 
 def _headline(report: Report) -> str:

@@ -23,7 +23,7 @@ import click
 
 from ...broker.config.broker import BrokerConfig, in_milliseconds
 from ...broker.config.options import ConfigError
-from ...hosting.text_files.text_encoding import decode, unify_line_ends
+from ...hosting.text_files.text_encoding import decode
 
 log = logging.getLogger("minikafka.node")
 
@@ -112,7 +112,7 @@ def read_file(path: str) -> dict[str, str]:
     import tomllib  # Not at the top: most nodes start without a file.
 
     try:
-        return dict(_flatten(tomllib.loads(unify_line_ends(_read_text(path))), ""))
+        return dict(_flatten(tomllib.loads(_read_text(path)), ""))
     except ValueError as error:
         raise click.UsageError(f"{path} is not TOML: {error}") from error
 
@@ -137,11 +137,11 @@ def read_kafka_file(
 def _read_text(path: str) -> str:
     try:
         with open(path, "rb") as file:
-            return decode(file.read())
+            return decode(file.read(), path)
     except OSError as error:
         raise click.UsageError(f"cannot read {path}: {error.strerror}") from error
-    except UnicodeDecodeError as error:
-        raise click.UsageError(f"{path} is not UTF-8: save it in that encoding") from error
+    except ValueError as error:
+        raise click.UsageError(str(error)) from error
 
 
 def _flatten(table: Mapping[str, Any], prefix: str) -> Iterable[tuple[str, str]]:

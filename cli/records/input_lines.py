@@ -12,14 +12,9 @@ import re
 from collections.abc import AsyncIterator
 from typing import Final
 
+import webencodings
+
 from ...hosting.system.terminal import cuts_long_lines, discard_input, read_chunks
-from ...hosting.text_files.text_encoding import (
-    UTF_8,
-    UTF_8_WITH_MARK,
-    UTF_16_WITH_MARK,
-    encoding_of,
-    is_part_of_mark,
-)
 from ..failure import Failure
 
 READ_BYTES: Final = 128 << 10
@@ -30,6 +25,7 @@ FOR_BINARY_DATA: Final = (
     'To write binary data as one record, pass {"value": {"base64": "..."}} with --input-format '
     "json; --raw accepts any bytes, but ends a record at each newline byte"
 )
+MAX_MARK_BYTES: Final = len(codecs.BOM_UTF8)
 _CONTROL: Final = re.compile(rb"[\x00-\x08]")
 _LF_OR_BINARY: Final = re.compile(rb"[\n\x00-\x08]")
 
@@ -84,7 +80,8 @@ async def _with_newlines(
             break
     if not allows_binary and _is_binary(b"".join(start)):
         raise Failure(
-            "the input is binary, not text. Unpack a compressed file first, as in "
+            "the input is binary, or UTF-16 without a byte order mark. Save text as UTF-8, and "
+            "unpack a compressed file first, as in "
             f"`gzip -dc FILE | minikafka produce ...`. {FOR_BINARY_DATA}"
         )
     for chunk in start:
@@ -98,7 +95,7 @@ def _is_binary(start: bytes) -> bool:
     if b"\0" in start or not _CONTROL.search(start):
         return b"\0" in start
     try:
-        codecs.getincrementaldecoder(UTF_8)().decode(start)
+        codecs.getincrementaldecoder("utf-8")().decode(start)
     except UnicodeDecodeError:
         return True
     return False
@@ -121,27 +118,22 @@ async def _in_utf_8(chunks: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     start = b""
     async for chunk in chunks:
         start += chunk
-        if not is_part_of_mark(start):
+        if len(start) >= MAX_MARK_BYTES or b"\n" in start:  # A short line must not wait for more.
             break
-    encoding = encoding_of(start)
-    if encoding in (UTF_8, UTF_8_WITH_MARK):
+    _, encoding = webencodings.decode(start[:MAX_MARK_BYTES], "utf-8")
+    if encoding.name == "utf-8":
         yield start.removeprefix(codecs.BOM_UTF8)
         async for chunk in chunks:
             yield chunk
-    elif encoding == UTF_16_WITH_MARK:
-        decoder = codecs.getincrementaldecoder(encoding)()
-        try:
-            yield decoder.decode(start).encode()
-            async for chunk in chunks:
-                yield decoder.decode(chunk).encode()
-            decoder.decode(b"", final=True)
-        except UnicodeDecodeError as error:
-            raise Failure(
-                "the input begins with a UTF-16 byte order mark, but is not valid UTF-16 "
-                f"({error.reason}). {FOR_BINARY_DATA}"
-            ) from error
-    else:
+        return
+    decoder = webencodings.IncrementalDecoder("utf-8", errors="strict")
+    try:
+        yield decoder.decode(start).encode()
+        async for chunk in chunks:
+            yield decoder.decode(chunk).encode()
+        decoder.decode(b"", final=True)
+    except UnicodeDecodeError as error:
         raise Failure(
-            "the input looks like UTF-16 without a byte order mark: convert it to UTF-8 "
-            f"(iconv -f {encoding} -t utf-8). {FOR_BINARY_DATA}"
-        )
+            "the input begins with a UTF-16 byte order mark, but is not valid UTF-16 "
+            f"({error.reason}): save it as UTF-8. {FOR_BINARY_DATA}"
+        ) from error

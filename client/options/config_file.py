@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from typing import Final, Literal
 
 from ...hosting.text_files.placeholders import MAX_FILE_BYTES, resolve
-from ...hosting.text_files.properties import decode_properties, read_properties
-from ...hosting.text_files.text_encoding import unify_line_ends
+from ...hosting.text_files.properties import read_properties
+from ...hosting.text_files.text_encoding import decode
 from .security_options import is_security_name
 
 VARIABLE: Final = "MINIKAFKA_CLIENT_CONFIG"
@@ -84,7 +84,7 @@ def _read_properties(path: str) -> dict[str, str]:
         raise ValueError("expected the path of a file, not properties")  # They may be secret.
     try:
         with open(path, "rb") as file:
-            text = unify_line_ends(decode_properties(file.read(MAX_FILE_BYTES)))
+            text = decode(file.read(MAX_FILE_BYTES), path)
     except OSError as error:
         raise ValueError(f"cannot read {path!r}: {error.strerror}") from error
     if not re.search(_ONLY_OF_LIBRDKAFKA, text):

@@ -3,7 +3,6 @@
 Errors are ValueErrors that name the file or option, and never quote its content.
 """
 
-import codecs
 import os
 import re
 import ssl
@@ -12,6 +11,7 @@ from typing import Final
 
 from ..shell_command import shell_command
 from ..system.secret_file import secret_file
+from .text_encoding import decode
 
 MAX_FILE_BYTES: Final = 16 << 20
 _BLOCK: Final = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----", re.DOTALL)
@@ -42,7 +42,7 @@ def read_pem(path: str | os.PathLike[str]) -> str:
             f"{path} is in DER, but only PEM is supported: convert it with "
             f"`{shell_command('openssl x509', options=options)}` (for a key: `openssl pkey`)"
         )
-    return decode(data)
+    return decode(data, path)
 
 
 def read_file(path: str | os.PathLike[str]) -> bytes:
@@ -52,12 +52,6 @@ def read_file(path: str | os.PathLike[str]) -> bytes:
             return file.read(MAX_FILE_BYTES)
     except OSError as error:
         raise ValueError(f"cannot read {path}: {error.strerror}") from error
-
-
-def decode(data: bytes) -> str:
-    """Return the text of a file as editors save it; U+FFFD replaces what is malformed."""
-    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
 
 
 def blocks(text: str, kind: str, source: str) -> str:

@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
-from .properties import decode_properties, read_properties
+from .properties import read_properties
 from .text_encoding import decode
 
 PROVIDERS: Final = "config.providers"
@@ -77,7 +77,7 @@ _Parameters = Callable[[str], str | None]
 def _from_file(path: str, key: str, parameter: _Parameters) -> str:
     if not path:
         raise ValueError("a placeholder for a file must look like ${file:PATH:KEY}")
-    properties = read_properties(decode_properties(_read(path, parameter)))
+    properties = read_properties(_read(path, parameter))
     if key not in properties:
         raise ValueError(f"{path} has no property {key!r}")
     return properties[key]
@@ -86,11 +86,7 @@ def _from_file(path: str, key: str, parameter: _Parameters) -> str:
 def _from_directory(path: str, name: str, parameter: _Parameters) -> str:
     if not path or "/" in name:
         raise ValueError("a placeholder for a directory must look like ${directory:PATH:NAME}")
-    file = os.path.join(path, name)
-    try:
-        return decode(_read(file, parameter)).strip()
-    except UnicodeDecodeError:
-        raise ValueError(f"{file} is not text in UTF-8 or UTF-16") from None
+    return _read(os.path.join(path, name), parameter).strip()
 
 
 def _from_environment(path: str, name: str, parameter: _Parameters) -> str:
@@ -107,7 +103,7 @@ def _from_environment(path: str, name: str, parameter: _Parameters) -> str:
     return os.environ[name]
 
 
-def _read(path: str, parameter: _Parameters) -> bytes:
+def _read(path: str, parameter: _Parameters) -> str:
     allowed = [each.strip() for each in (parameter("allowed.paths") or "").split(",")]
     real = Path(os.path.realpath(path))
     if any(allowed) and not any(
@@ -121,7 +117,7 @@ def _read(path: str, parameter: _Parameters) -> bytes:
         raise ValueError(f"cannot read {path}: {error.strerror}") from None
     if len(content) > MAX_FILE_BYTES:
         raise ValueError(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB")
-    return content
+    return decode(content, path)
 
 
 _PACKAGE: Final = "org.apache.kafka.common.config.provider."

@@ -3,8 +3,6 @@
 import re
 from typing import Final
 
-from .text_encoding import decode, unify_line_ends
-
 _LINE = re.compile(r"[ \t\f]*(?:[#!].*|((?:\\\n|\\.|[^\\\n])+))")
 """A comment, or an entry, which a backslash continues on the next line."""
 _CONTINUATION = re.compile(r"\\\n[ \t\f]*")
@@ -13,18 +11,10 @@ _ESCAPE = re.compile(r"((?:\\u[0-9a-fA-F]{4})+)|\\(.)")
 _ESCAPED: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 
 
-def decode_properties(data: bytes) -> str:
-    """Return the text of a file in UTF-8 or UTF-16; any other is in Latin-1, as for Java."""
-    try:
-        return decode(data)
-    except UnicodeDecodeError:
-        return data.decode("latin-1")
-
-
 def read_properties(text: str) -> dict[str, str]:
-    """Read a Java properties file; the last entry for a name counts."""
+    """Read the properties in a text whose lines end with LF; the last entry for a name counts."""
     properties: dict[str, str] = {}
-    for line in _LINE.finditer(unify_line_ends(text)):
+    for line in _LINE.finditer(text):
         entry = _ENTRY.fullmatch(_CONTINUATION.sub("", line[1] or "").strip())
         if entry is not None:
             name, value = (_ESCAPE.sub(_unescape, part) for part in entry.groups())

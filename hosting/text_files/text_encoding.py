@@ -1,50 +1,22 @@
-"""The encodings of text files: UTF-8 or UTF-16, with or without a byte order mark. PURE.
+"""Turns the bytes of a user's file into text. PURE.
 
-EF BB BF ...         UTF-8 with a byte order mark      Notepad, Excel ("CSV UTF-8")
-FF FE / FE FF ...    UTF-16 with a byte order mark     Notepad, Excel ("Unicode text"), PowerShell
-61 00 62 00 ...      UTF-16 without one                iconv
-anything else        UTF-8
+A file is in UTF-8, unless it begins with the byte order mark of UTF-16, as those from PowerShell
+and Excel do. Nothing is guessed: a wrong guess would silently change a password.
 """
 
-from typing import Final
 
-UTF_8: Final = "utf-8"
-UTF_8_WITH_MARK: Final = "utf-8-sig"
-UTF_16_WITH_MARK: Final = "utf-16"
-START_BYTES: Final = 64
-"""Number of bytes that `encoding_of` needs."""
+def decode(data: bytes, file: object) -> str:
+    """Return the text with LF as its line ends; raises ValueError, which never quotes the text.
 
-_MARKS: Final = {
-    b"\xef\xbb\xbf": UTF_8_WITH_MARK,
-    b"\xff\xfe": UTF_16_WITH_MARK,
-    b"\xfe\xff": UTF_16_WITH_MARK,
-}
+    `file` is the path, or other words for the file in that error.
+    """
+    import webencodings  # Imported on use: most nodes start without a file.
 
-
-def encoding_of(start: bytes) -> str:
-    """Return Python's name for the encoding of a text that begins with these bytes."""
-    for mark, encoding in _MARKS.items():
-        if start.startswith(mark):
-            return encoding
-    start = start[:START_BYTES]
-    even, odd = start[::2], start[1::2]
-    if len(start) >= 4 and not any(odd) and all(even):
-        return "utf-16le"
-    if len(start) >= 4 and not any(even) and all(odd):
-        return "utf-16be"
-    return UTF_8
-
-
-def decode(text: bytes) -> str:
-    """Return the text without its byte order mark; raises UnicodeDecodeError."""
-    return text.decode(encoding_of(text))
-
-
-def unify_line_ends(text: str) -> str:
-    """Return the text with LF in place of CR LF and CR."""
+    error = ValueError(f"{file} is not text in UTF-8: save it as UTF-8")
+    try:
+        text, _ = webencodings.decode(data, "utf-8", errors="strict")
+    except UnicodeDecodeError:
+        raise error from None
+    if "\0" in text:  # UTF-16 without its mark can be valid UTF-8, with a NUL beside each letter.
+        raise error
     return text.replace("\r\n", "\n").replace("\r", "\n")
-
-
-def is_part_of_mark(start: bytes) -> bool:
-    """Return whether these bytes may be the beginning of a longer byte order mark."""
-    return any(mark.startswith(start) and mark != start for mark in _MARKS)

@@ -72,7 +72,7 @@ def write(tmp_path, front):
 @pytest.mark.parametrize("text", [JAVA, LIBRDKAFKA], ids=["java", "librdkafka"])
 @pytest.mark.parametrize(
     ("encoding", "newline"),
-    [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("latin-1", "\n")],
+    [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n")],
 )
 def test_a_file_works_as_it_was_saved(minikafka, write, text, encoding, newline):
     assert minikafka("topic", "list", "--client-config", write(text, encoding, newline)).status == 0

@@ -12,6 +12,7 @@ from minikafka.broker.config.options import ConfigError
 from minikafka.broker.security.users import read_name_and_password
 from minikafka.client.options import config_file
 from minikafka.hosting.text_files import pem, placeholders
+from minikafka.hosting.text_files.text_encoding import decode
 from minikafka.protocol.node_proof import ClusterSecret
 
 _SECRET = "s3cret"
@@ -26,10 +27,10 @@ def client_configs(data: bytes) -> None:
     """Settings with their placeholders replaced, or a ValueError that quotes no secret."""
     files = _FILES | {"client": data}
 
-    def read(path: str, _) -> bytes:
+    def read(path: str, _) -> str:
         if path not in files:
             raise ValueError(f"cannot read {path}")
-        return files[path]
+        return decode(files[path], path)
 
     message = ""
     with (

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from http import HTTPStatus
 from random import Random
-from unittest.mock import patch
+from unittest.mock import AsyncMock, patch
 
 from minikafka.hosting import http_server
 from minikafka.registry.access import _credentials
@@ -21,9 +21,10 @@ from . import documents
 from .choices import Choices
 
 _LIMITS = http_server.Limits(head_bytes=200, body_bytes=100)
+_RESPONSE = http_server.Response(HTTPStatus.NOT_FOUND, [b"{}"])
 _ARGUMENTS = (
     *("a", "b", "1", "2", "latest", "-1", "0", "2147483648", "", ":.x:a"),
-    *("%00", "%ff", "%ED%A0%80", "%D9%A1", "%2F", "\xff"),
+    *("%00", "%ff", "%ED%A0%80", "%D9%A1", "%2F"),
 )
 _PARAMETERS = (
     *("deleted", "deletedOnly", "permanent", "normalize", "force", "verbose", "latestOnly"),
@@ -46,12 +47,20 @@ def http_requests(data: bytes) -> None:
         reader = asyncio.StreamReader(_LIMITS.head_bytes)
         reader.feed_data(data)
         reader.feed_eof()
-        with suppress(http_server._Unreadable, asyncio.IncompleteReadError):
+        messages = http_server._Messages(reader, AsyncMock(writelines=list), _LIMITS)
+        try:
             while True:
-                request = await http_server._read_request(reader, _LIMITS)
+                request = await messages.read()
                 assert len(request.body) <= _LIMITS.body_bytes
                 with suppress(RegistryError):
                     assert all(_credentials(request.header("authorization") or ""))
+                await messages.send(_RESPONSE)
+                if not messages.expect_next():
+                    return
+        except http_server._Unreadable as error:
+            await messages.send(_RESPONSE._replace(status=error.status))
+        except EOFError:
+            pass
 
     asyncio.run(read())
 
@@ -96,9 +105,10 @@ def _target(choices: Choices, pattern: str) -> str:
 
 
 def request_seeds() -> Iterator[bytes]:
-    yield b"GET /subjects HTTP/1.1\r\nAuthorization: Basic YTpi\r\n\r\nGET / HTTP/1.0\r\n\r\n"
-    yield b"PUT /mode HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}"
-    yield b"PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2;a\r\n{}\r\n0\r\nA: b\r\n\r\n"
+    yield b"GET / HTTP/1.1\r\nHost: a\r\nAuthorization: Basic YTpi\r\n\r\nGET / HTTP/1.0\r\n\r\n"
+    yield b"PUT /mode HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}"
+    head = b"PUT / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
+    yield head + b"2;a\r\n{}\r\n0\r\nA: b\r\n\r\n"
 
 
 def call_seeds() -> Iterator[bytes]:

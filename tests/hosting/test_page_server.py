@@ -58,7 +58,6 @@ async def test_a_loopback_address_is_served_under_its_own_names(address, host):
         "Host: localhost.example.org",
         "Host: 10.0.0.1",
         "Host:",
-        "Host: localhost\r\nHost: example.org",
     ],
 )
 async def test_a_website_cannot_read_a_loopback_address_under_its_own_name(address, headers):
@@ -81,7 +80,8 @@ async def test_other_addresses_are_served_under_any_name():
     ("request_bytes", "expected"),
     [
         (b"POST / HTTP/1.1\r\nHost: localhost\r\n\r\n", 405),
-        (b"POST / HTTP/1.1\r\nContent-Length: 5\r\n\r\n", 405),
+        (b"POST / HTTP/1.0\r\nContent-Length: 5\r\n\r\n", 405),
+        (b"GET / HTTP/1.1\r\nHost: localhost\r\nHost: example.org\r\n\r\n", 400),
         (b"HEAD / HTTP/1.1\r\nHost: localhost\r\n\r\n", 405),
         (b"GET /broken HTTP/1.1\r\nHost: localhost\r\n\r\n", 500),
         (b"GET /\r\n\r\n", 400),

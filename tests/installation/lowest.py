@@ -52,7 +52,7 @@ def check_command_line() -> None:
 
 
 def check_node(directory: str) -> None:
-    """uvloop, msgpack, crc32c, cramjam, prometheus-client, aiohttp and markdown-it-py."""
+    """uvloop, msgpack, crc32c, cramjam, h11, prometheus-client, aiohttp and markdown-it-py."""
     addresses = [f"--{name}=127.0.0.1:0" for name in ("listen", "metrics", "ui")]
     command = [MINIKAFKA, "serve", "--data-dir", directory, *addresses]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as node:
@@ -105,9 +105,9 @@ def check_typed_values() -> None:
 
 
 def check_drawing(directory: str) -> None:
-    """matplotlib, and rich, which needs a terminal."""
+    """webencodings, matplotlib, and rich, which needs a terminal."""
     history, picture = Path(directory, "history.jsonl"), Path(directory, "found.png")
-    history.write_text(LOST_WRITE)
+    history.write_text(LOST_WRITE, "utf-16")
     run(f"check {history} --drained --picture {picture}", status=1)
     assert picture.read_bytes().startswith(b"\x89PNG")
     screen, terminal = os.openpty()

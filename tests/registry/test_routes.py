@@ -165,7 +165,7 @@ async def test_a_resolved_schema_stands_alone_and_finds_its_version(api):
 )
 async def test_results_and_errors_have_the_accepted_type(api, accept, expected):
     for path in ("/subjects", "/nothing"):
-        response = await api.server.respond(Request("GET", path, [f"Accept: {accept}"], b""))
+        response = await api.server.respond(Request("GET", path, [(b"accept", accept.encode())]))
         assert response.content_type == f"application/{expected}"
 
 

@@ -79,9 +79,9 @@ class Api:
 
     async def __call__(self, line: str, body: Any = None, headers: tuple[str, ...] = ()) -> Answer:
         data = body if isinstance(body, bytes) else json.dumps(body).encode()
-        response = await self.server.respond(
-            http_server.Request(*line.split(" "), [*headers], data)
-        )
+        fields = (each.encode().partition(b": ") for each in headers)
+        pairs = [(name.lower(), value) for name, _, value in fields]
+        response = await self.server.respond(http_server.Request(*line.split(" "), pairs, data))
         return Answer(response.status, json.loads(b"".join(response.parts)))
 
     async def ok(self, line: str, body: Any = None) -> Any:

@@ -171,7 +171,7 @@ def test_the_file_of_the_first_user_may_be_saved_by_any_editor(tmp_path, encodin
 )
 def test_a_malformed_file_of_the_first_user_is_not_quoted(tmp_path, text):
     (tmp_path / "user").write_bytes(text)
-    with pytest.raises(ConfigError, match="NAME:PASSWORD") as caught:
+    with pytest.raises(ConfigError, match=r"NAME:PASSWORD|save it as UTF-8") as caught:
         users.read_first_user(str(tmp_path / "user"))
     assert "s3cret" not in str(caught.value).replace(str(tmp_path), "")
 

@@ -56,7 +56,7 @@ def test_a_password_is_no_argument_and_is_not_repeated(minikafka: Command, rest:
     assert "secret" not in outcome.err
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16le"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("text", ["pä ss", "pä ss\n", "\r\npä ss\r\n \r\n", "pä ss\r"])
 def test_a_password_file_may_have_any_encoding_and_line_end(text: str, encoding: str) -> None:
     assert read_password(text.encode(encoding)) == "pä ss"

@@ -9,6 +9,7 @@ from minikafka.broker.config.options import ConfigError
 from minikafka.cli.node.kafka_properties import to_options
 from minikafka.cli.node.node_options import build_config, read_file
 from minikafka.hosting.text_files.properties import read_properties
+from minikafka.hosting.text_files.text_encoding import decode
 
 VOTERS = "1@kafka-1:9093,2@kafka-2:9093"
 
@@ -40,7 +41,7 @@ def test_a_properties_file_is_read_as_java_does() -> None:
 def test_a_backslash_continues_an_entry_but_not_a_comment(end: str) -> None:
     lines = ["#listeners=A://:1,\\", "!b\\", "log.dirs=C:\\\\", "x=1,\\", "  #2,\\", "3", "y=\\"]
     expected = {"log.dirs": "C:\\", "x": "1,#2,3", "y": ""}
-    assert read_properties(end.join(lines)) == expected
+    assert read_properties(decode(end.join(lines).encode(), "")) == expected
 
 
 @pytest.mark.parametrize(
@@ -131,7 +132,10 @@ def test_an_error_names_the_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize("end", ["\r", "\r\n", "\n"])
 def test_files_may_have_any_line_ends(tmp_path: Path, end: str) -> None:
     lines = ["# a comment", "node.id=2", "num.partitions=\\", "  3", ""]
-    assert read_properties(end.join(lines)) == {"node.id": "2", "num.partitions": "3"}
+    assert read_properties(decode(end.join(lines).encode(), "")) == {
+        "node.id": "2",
+        "num.partitions": "3",
+    }
     toml = tmp_path / "node.toml"
     toml.write_bytes(end.join(["# a comment", "node.id = 2", ""]).encode())
     assert read_file(str(toml)) == {"node.id": "2"}

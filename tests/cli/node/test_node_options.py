@@ -91,7 +91,7 @@ def test_a_file_may_have_a_byte_order_mark_and_windows_line_ends(tmp_path: Path,
 def test_a_file_in_another_encoding_is_rejected(tmp_path: Path):
     path = tmp_path / "node.toml"
     path.write_bytes("# é\n".encode("latin-1"))
-    with pytest.raises(click.UsageError, match="is not UTF-8"):
+    with pytest.raises(click.UsageError, match="save it as UTF-8"):
         read_file(str(path))
 
 

@@ -20,6 +20,8 @@ from minikafka.cli.failure import Failure
 from minikafka.cli.records.input_lines import READ_BYTES, line_batches
 from minikafka.protocol.compression import CompressionType, compress
 
+from ...support.waiting import DEADLINE_S
+
 
 async def byte_lines(descriptor: int, **options):
     async with aclosing(line_batches(descriptor, **options)) as batches:
@@ -131,6 +133,21 @@ async def test_all_encodings_and_line_ends_give_the_same_lines(
     assert [line.decode() for line in await _read(path)] == lines
 
 
+@pytest.mark.posix
+@pytest.mark.parametrize("line", [b"", b"a", b"\xff"])
+async def test_a_short_first_line_does_not_wait_for_more_input(line: bytes) -> None:
+    source, sink = os.pipe()
+    os.write(sink, line + b"\n")
+    batches = line_batches(source)
+    try:
+        async with asyncio.timeout(DEADLINE_S):
+            assert await anext(batches) == [line]
+    finally:
+        os.close(sink)
+        assert [each async for each in batches] == []
+        os.close(source)
+
+
 async def test_raw_lines_keep_every_byte(tmp_path: Path) -> None:
     path = tmp_path / "lines"
     path.write_bytes(b"\xef\xbb\xbfa\r\n\xff\xfe\n")
@@ -140,7 +157,7 @@ async def test_raw_lines_keep_every_byte(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("text\n".encode("utf-16le"), "iconv -f utf-16le -t utf-8"),
+        ("text\n".encode("utf-16le"), "without a byte order mark. Save text as UTF-8"),
         (b"\xff\xfea\n\x00", "is not valid UTF-16"),
     ],
 )

@@ -102,7 +102,7 @@ def test_a_client_that_sends_too_much_can_read_the_reason(url, is_chunked):
 def test_a_request_that_cannot_be_read_gets_a_reason_and_ends_the_connection(url, rest, status):
     address = urlsplit(url)
     with socket.create_connection((address.hostname, address.port), timeout=60) as connection:
-        connection.sendall(f"GET {address.path}/routes HTTP/1.1\r\n".encode() + rest)
+        connection.sendall(f"GET {address.path}/routes HTTP/1.1\r\nHost: a\r\n".encode() + rest)
         with HTTPResponse(connection) as response:
             response.begin()
             assert (response.status, list(json.load(response))) == (status, ["error"])
