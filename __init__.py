@@ -64,7 +64,7 @@ if TYPE_CHECKING:
         WrongHostName,
         WrongSecurityProtocol,
     )
-    from .client.group.offsets import GroupMetadata, OffsetAndMetadata, Offsets
+    from .client.group.offsets import GroupMetadata, Offsets
     from .client.network.metadata import BrokerAddress, PartitionInfo, TopicInfo
     from .client.network.requests import OffsetAndTimestamp
     from .client.options.config_file import read_client_config
@@ -72,7 +72,13 @@ if TYPE_CHECKING:
     from .client.produce.delivery import Delivery
     from .client.produce.partitioner import PartitionerName, PartitionFunction
     from .client.producer import Acks, CompressionName, Headers, Producer, Serializer
-    from .client.record import ConsumerRecord, ProducerRecord, RecordMetadata, ShareRecord
+    from .client.record import (
+        ConsumerRecord,
+        OffsetAndMetadata,
+        ProducerRecord,
+        RecordMetadata,
+        ShareRecord,
+    )
     from .client.share_consumer import (
         AcknowledgementMode,
         AcknowledgeType,
@@ -279,7 +285,7 @@ _NAMES = {
         NoOffset NoToken ProducerFenced UnknownAuthority UnsupportedByCluster WrongCredentials
         WrongHostName WrongSecurityProtocol
     """,
-    "client.group.offsets": "GroupMetadata OffsetAndMetadata Offsets",
+    "client.group.offsets": "GroupMetadata Offsets",
     "client.network.metadata": "BrokerAddress PartitionInfo TopicInfo",
     "client.network.requests": "OffsetAndTimestamp",
     "client.options.config_file": "read_client_config",
@@ -287,7 +293,7 @@ _NAMES = {
     "client.produce.delivery": "Delivery",
     "client.produce.partitioner": "PartitionFunction PartitionerName",
     "client.producer": "Acks CompressionName Headers Producer Serializer",
-    "client.record": "ConsumerRecord ProducerRecord RecordMetadata ShareRecord",
+    "client.record": "ConsumerRecord OffsetAndMetadata ProducerRecord RecordMetadata ShareRecord",
     "client.share_consumer": "AcknowledgeType AcknowledgementMode AcquireMode ShareConsumer",
     "client.work.clock": "Clock",
     "client.work.dead_letters.letter": "DeadLetter",

@@ -11,7 +11,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.hosting.layout import HOST
+from minikafka.testing.ports import ReservedPorts
 
 from . import process, wire
 from .process import Meter

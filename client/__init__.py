@@ -14,7 +14,6 @@ node_events                                  merges the recent events of all nod
 
 blocking/                                    the same classes with blocking methods
 work/                                        the parts of the worker, and its dead letters
-queues/                                      only a module name that stored pickles use
 delay/                                       delayed jobs
 produce/, consume/, share/, administration/  the parts of the other classes
 group/                                       membership in a consumer group, and its coordinator

@@ -40,9 +40,8 @@ from .administration.share_offsets import ShareOffset
 from .administration.topics import NewPartitions, NewTopic, PartitionReassignment
 from .administration.transactions import TransactionDescription, TransactionListing
 from .client import Client
-from .errors import ClientNotRunning as ClientNotRunning  # Programs may import it from here.
 from .group.coordinator import Coordinator
-from .group.offsets import OffsetAndMetadata, fetch_committed, fetch_committed_of_groups
+from .group.offsets import fetch_committed, fetch_committed_of_groups
 from .network import requests
 from .network.metadata import BrokerAddress, PartitionInfo, TopicInfo, brokers_of, topic_of
 from .network.network import ANY_NODE, CONTROLLER, Network
@@ -51,6 +50,7 @@ from .network.reactions import ADMIN
 from .network.requests import OffsetAndTimestamp, list_offsets
 from .options.config import suggest_keywords
 from .options.security_options import SecurityOptions
+from .record import OffsetAndMetadata
 
 __all__ = [
     "Acl",

@@ -45,7 +45,6 @@ from ..protocol.topic_partition import TopicPartition
 from .administration.groups import GroupDescription, describe_group, list_groups
 from .client import Client
 from .errors import CannotConnect, UnsupportedByCluster
-from .errors import ClientNotRunning as ClientNotRunning  # Programs may import it from here.
 from .network import requests
 from .network.control_plane import ControlPlane
 from .network.metadata import NO_LEADER, BrokerAddress, PartitionInfo, TopicInfo, error_code_of

@@ -28,6 +28,7 @@ import time
 from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Callable, Generator, Iterable, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from random import Random, SystemRandom
 from types import TracebackType
@@ -55,10 +56,9 @@ from .errors import ClientNotRunning, KafkaError, KafkaTimeout, last_error
 from .foreign_methods import ForeignMethod
 from .group.coordinator import Coordinator
 from .group.member import MemberSettings
-from .group.offsets import GroupMetadata, OffsetAndMetadata, Offsets, committable, fetch_committed
+from .group.offsets import GroupMetadata, Offsets, committable, fetch_committed
 from .network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
-from .options.config import options_of, suggest_keywords, value_of
-from .options.default import Default
+from .options.config import Default, options_of, suggest_keywords, value_of
 from .options.security_options import SecurityOptions
 from .record import ConsumerRecord, Key, Value
 
@@ -509,9 +509,7 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         Raises IllegalGeneration if the consumer is not a member at present.
         """
         group, _ = self._require_group()
-        identity = group.identity()
-        identity.topic_id_of = self._note_transactional_offset
-        return identity
+        return replace(group.identity(), topic_id_of=self._note_transactional_offset)
 
     def seek(self, partition: Partition, offset: int) -> None:
         """Continue at `offset`; the next fetch checks whether it exists.
@@ -616,42 +614,6 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         """Return the partition numbers of a topic, whether or not this consumer reads it."""
         network = self._require_running().network
         return set(range(len((await network.topic(topic, self._settings.timeout_ms)).partitions)))
-
-    # Released, but not documented: a Worker calls these on the feed.
-
-    def hand_over(
-        self, committer: RebalanceListener, *, holds_partitions: bool = False, hold_ms: int = 0
-    ) -> None:
-        """See `PartitionFeed.hand_over`."""
-        self._feed.hand_over(committer, holds_partitions=holds_partitions, hold_ms=hold_ms)
-
-    def limit(self, counts: Mapping[TopicPartition, int]) -> None:
-        """See `PartitionFeed.limit`."""
-        self._feed.limit(counts)
-
-    def interrupt(self) -> None:
-        """See `PartitionFeed.interrupt`."""
-        self._feed.interrupt()
-
-    def leaving(self) -> set[TopicPartition]:
-        """See `PartitionFeed.leaving`."""
-        return self._feed.leaving()
-
-    def release(self, partitions: Iterable[TopicPartition]) -> None:
-        """See `PartitionFeed.release`."""
-        self._feed.release(partitions)
-
-    def start_of(self, partition: TopicPartition) -> OffsetAndMetadata | None:
-        """See `PartitionFeed.start_of`."""
-        return self._feed.start_of(partition)
-
-    def topic_id(self, topic: str) -> bytes:
-        """See `PartitionFeed.topic_id`."""
-        return self._feed.topic_id(topic)
-
-    def known_servers(self) -> list[str]:
-        """See `PartitionFeed.known_servers`."""
-        return self._feed.known_servers()
 
     async def _wait_for_records(self, deadline_ms: int | None) -> PartitionState | None:
         """Return a partition with records that are ready, or None after the deadline."""

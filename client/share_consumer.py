@@ -300,28 +300,6 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         """
         return await self._commit(asyncio.current_task())
 
-    # Released, but not documented: a Worker calls these on the feed.
-
-    def hand_over(self) -> None:
-        """See `ShareFeed.hand_over`."""
-        self._feed.hand_over()
-
-    def interrupt(self) -> None:
-        """See `ShareFeed.interrupt`."""
-        self._feed.interrupt()
-
-    async def take_fetched(self) -> list[ShareRecord]:
-        """See `ShareFeed.take_fetched`."""
-        return await self._feed.take_fetched()
-
-    def deserialized(self, record: ShareRecord) -> ShareRecord:
-        """See `ShareFeed.deserialized`."""
-        return self._feed.deserialized(record)
-
-    def known_servers(self) -> list[str]:
-        """See `ShareFeed.known_servers`."""
-        return self._feed.known_servers()
-
     async def _getone(
         self, taker: object, timeout_ms: int | None, loop: object = None
     ) -> ShareRecord:

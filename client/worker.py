@@ -10,8 +10,6 @@
 Each record is handled at least once: it may be handled again after a crash, a timeout or a
 rebalance. This module starts, runs and stops the parts. When the worker stops, each wait has a time
 limit (work/waits), because the cluster may be down.
-
-Programs for version 0.2.0 may import the names with `as` from here.
 """
 
 import asyncio
@@ -31,12 +29,9 @@ from typing import Final, Generic, Self, get_args
 from ..hosting.system.signals import STOP_SIGNALS, wake_for_signals
 from ..hosting.system.threads import has_gevent_threads
 from ..protocol.acl_command import grant
-from ..protocol.topic_partition import TopicPartition as TopicPartition
 from .administration.remedy import Remedy, add_remedy, naming
-from .consume.session import RebalanceListener as RebalanceListener
 from .consumer import Consumer, IsolationLevel
 from .errors import ClientNotRunning
-from .errors import KafkaError as KafkaError
 from .lifecycle.exit_limit import limit_exit
 from .lifecycle.process_end import sigterm
 from .lifecycle.shared_start import SharedStart
@@ -51,16 +46,14 @@ from .share_consumer import ShareConsumer
 from .work.clock import REAL_CLOCK, Clock
 from .work.dispatcher import TURN_MS, Source, Until, WorkSettings
 from .work.forwarder import Forwarders
-from .work.handler import CannotStartHandler as CannotStartHandler
 from .work.handler import Handler
-from .work.handler import HandlerTimeout as HandlerTimeout
 from .work.partitions.source import PartitionSource
 from .work.pauses import Backoff
 from .work.real_time import monotonic_s
 from .work.retries import RetriesInMemory
 from .work.runners import Concurrency, Inline, require_fitting, require_runnable, slots_of
 from .work.shares.source import ShareSource
-from .work.statistics import WorkStatistics as WorkStatistics
+from .work.statistics import WorkStatistics
 from .work.supervisor import Supervisor
 
 log = logging.getLogger(__name__)

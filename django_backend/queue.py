@@ -19,7 +19,6 @@ from ..client.options.config import parse_servers
 from ..client.options.durations import in_seconds
 from ..client.record import ConsumerRecord
 from ..client.work.calls import finish, is_unfinished
-from ..client.work.delayed_retries import Limits
 from ..client.work.failure_report import drop_outer_frames
 from ..client.work.handler import (
     Pause,
@@ -42,6 +41,7 @@ from ..tasks.job import Job
 from ..tasks.kit_brokers import are_kit_brokers
 from ..tasks.known_queues import DECLARED
 from ..tasks.lifespan import Lifespan, in_lifespan
+from ..tasks.limits import Limits
 from ..tasks.outbox.relay import Relay, never_held_us
 from ..tasks.outbox.store import Entry
 from ..tasks.queue import Queue

@@ -17,6 +17,7 @@ functions   inspects the function of a task
 definitions refuses a second function for a name
 calling     calls that function, and recognizes a job for another version of it
 job         one call of a task, and its envelope
+limits      its attempts, backoff and time limit
 arguments   what JSON can carry
 annotations which annotations have only JSON's own types
 argument_types converts the arguments of the others
@@ -48,11 +49,11 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from ..client.work.delayed_retries import Limits
     from ..client.work.handler import Pause, Postpone, Reject, Retry, current_attempt
     from .calling import UnknownTask
     from .job import InvalidJob, Job
     from .length import QueueLength
+    from .limits import Limits
     from .outbox.session_outbox import SessionOutbox
     from .queue import Queue, current_job
     from .task import Task
@@ -79,7 +80,7 @@ __all__ = [
 _MODULES = {
     "InvalidJob": ".job",
     "Job": ".job",
-    "Limits": "..client.work.delayed_retries",
+    "Limits": ".limits",
     "Pause": "..client.work.handler",
     "Postpone": "..client.work.handler",
     "Queue": ".queue",

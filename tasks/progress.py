@@ -6,8 +6,9 @@ from typing import NamedTuple
 from ..client.admin import AdminClient
 from ..client.administration.positions import find_group, is_share_group
 from ..client.delay.steps import STEP_COUNT
-from ..client.group.offsets import CommittedOffsets, OffsetAndMetadata
+from ..client.group.offsets import CommittedOffsets
 from ..client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp, epoch_end_offsets
+from ..client.record import OffsetAndMetadata
 from ..client.work.partitions.finished import decode
 from ..protocol.primitives import NO_EPOCH
 from ..protocol.topic_partition import TopicPartition

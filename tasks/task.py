@@ -4,7 +4,7 @@ import copy
 import functools
 import logging
 import pkgutil
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from datetime import datetime, timedelta
 from typing import (
     TYPE_CHECKING,
@@ -21,12 +21,12 @@ from typing import (
 )
 from zoneinfo import ZoneInfo
 
-from ..client.work.delayed_retries import Limits
 from .argument_types import ArgumentTypes
 from .definitions import Definitions
 from .functions import Parameters, module_of, name_of, require_runnable
-from .hooks import H, add_hook
+from .hooks import H, Hook, add_hook
 from .job import Job
+from .limits import Limits
 from .outbox.session_outbox import SessionOutbox
 from .schedule import Schedule
 from .timing import timing_of
@@ -51,7 +51,7 @@ class _Owner(Protocol):
     converts_arguments: bool
     definitions: Definitions
     started_workers: int
-    on_dead_hooks: Any  # A protocol cannot describe a cached property.
+    on_dead_hooks: MutableMapping[str, Hook]
     outbox: SessionOutbox | None
 
     def enqueue_many(self, jobs: Iterable[Job]) -> None: ...

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Final, Self, TypeAlias
 from ..broker.log import ownership
 from ..client.work.real_time import monotonic_s
 from ..hosting.interpreter import PYTHON_VARIABLES
+from ..hosting.layout import HOST
 from ..hosting.system.processes import CAN_FORK, ChildProcess
 from ..hosting.system.signals import SIGCONT, SIGKILL, SIGSTOP
 from ..tasks.kit_brokers import note_kit_broker
@@ -29,7 +30,7 @@ from .directories import new_directory, remove_directory, working_directory
 from .faults import Faults
 from .forked_process import BrokerFailed, ForkedProcess
 from .own_options import OwnOptions
-from .ports import HOST, ReservedPorts, check_localhost
+from .ports import ReservedPorts, check_localhost
 from .state import ControlledKafka
 
 if TYPE_CHECKING:

@@ -14,14 +14,14 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Self, TypeAlias
 
-from ..hosting.layout import membership, node_directory, voter_count
+from ..hosting.layout import HOST, membership, node_directory, voter_count, why_unavailable
 from ..hosting.system.signals import SIGCONT, SIGKILL
 from .broker import SECURE, Broker, BrokerFailed, OnLine
 from .clock_file import read_ahead_s, write_ahead_s
 from .directories import new_directory, remove_directory
 from .faults import Fault, Faults
 from .own_options import OwnOptions
-from .ports import HOST, ReservedPorts, check_localhost, why_unavailable
+from .ports import ReservedPorts, check_localhost
 from .state import ControlledKafka
 
 if TYPE_CHECKING:

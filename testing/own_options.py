@@ -12,7 +12,7 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from ..hosting.addresses import host_and_port
-from .ports import HOST
+from ..hosting.layout import HOST
 
 NAMES: Final = ("node.id", "listen", "controller.listen", "data.dir")
 _REASONS: Final = {

@@ -12,8 +12,7 @@ import socket
 import weakref
 from collections.abc import Sequence
 
-from ..hosting.layout import HOST as HOST
-from ..hosting.layout import why_unavailable as why_unavailable
+from ..hosting.layout import HOST, why_unavailable
 from ..hosting.localhost import localhost_conflict
 from ..hosting.system.sockets import CAN_RESERVE_PORTS, reuse_address
 from .notices import warn

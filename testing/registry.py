@@ -9,6 +9,7 @@ Its schemas are in the topic `_schemas`, so they follow `reset`, `snapshot` and 
 from contextlib import ExitStack
 from typing import Self
 
+from ..hosting.layout import HOST, why_unavailable
 from ..hosting.side_server import CannotServe
 from ..registry.process import RegistryProcess
 from ..registry.settings import Identity, Listener, Settings
@@ -16,7 +17,6 @@ from .broker import SECURE, Broker, BrokerFailed
 from .cluster import Cluster
 from .kafka import Kafka
 from .notices import warn
-from .ports import HOST, why_unavailable
 
 
 class Registry:

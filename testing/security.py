@@ -16,9 +16,9 @@ from typing import Final
 from ..broker.node.data_dir import SECURITY_DIRECTORY
 from ..broker.security.directory import SecurityDirectory
 from ..hosting.interpreter import PYTHON_VARIABLES
+from ..hosting.layout import HOST
 from ..hosting.system.processes import CAN_FORK, ChildProcess
 from .forked_process import BrokerFailed, ForkedProcess
-from .ports import HOST
 
 TIMEOUT_S: Final = 60.0
 _lock = threading.Lock()

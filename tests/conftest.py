@@ -18,10 +18,11 @@ from minikafka.broker.node import node_process
 from minikafka.broker.replica import manager
 from minikafka.broker.runtime.time_slice import TimeSlice
 from minikafka.client.network import retry_log
+from minikafka.hosting.layout import HOST
 from minikafka.hosting.system.sockets import new_loop, new_node_loop, raise_descriptor_limit
 from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.testing.ports import ReservedPorts
 
 from .support import effort, tiers
 

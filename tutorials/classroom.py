@@ -26,10 +26,10 @@ from pathlib import Path
 from typing import Final
 
 from ..client.work.runners import Threads
+from ..hosting.layout import HOST
 from ..hosting.side_server import CannotServe
 from ..sync import Consumer
 from ..tasks import Queue, QueueWorker
-from ..testing.broker import HOST
 from ..testing.broker import Broker as BrokerProcess
 from ..testing.cluster import Cluster
 from ..ui.guard import URL_VARIABLE

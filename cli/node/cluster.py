@@ -24,12 +24,12 @@ from typing import Final, TypeAlias
 
 import click
 
-from ...hosting.layout import voter_count
+from ...hosting.layout import HOST, voter_count
 from ...hosting.system.signals import STOP_SIGNALS, on_signal
 from ...hosting.system.sockets import raise_descriptor_limit
 from ...hosting.system.terminal import has_keyboard, shell_join, take_enter
 from ...testing import cluster_server
-from ...testing.broker import HOST, SECURE, Broker, BrokerFailed
+from ...testing.broker import SECURE, Broker, BrokerFailed
 from ...testing.cluster import Cluster
 from ...ui.process import UiProcess
 from ..failure import DONE, FAILED, Failure

@@ -86,7 +86,7 @@ def _if_given(context: click.Context, parameter: click.Parameter, value: str) ->
 
 
 @click.command()
-@click.argument("name", metavar="MODULE:QUEUE... | MODULE:FUNCTION", nargs=-1, required=True)
+@click.argument("names", metavar="MODULE:QUEUE... | MODULE:FUNCTION", nargs=-1, required=True)
 @click.option(
     "--topic",
     "topics",
@@ -168,7 +168,7 @@ def _if_given(context: click.Context, parameter: click.Parameter, value: str) ->
 @click.option("--reload", is_flag=True, help="Restart when a Python file changes; for development.")
 @command.cluster_options
 def worker(
-    name: tuple[str, ...],
+    names: tuple[str, ...],
     group_protocol: GroupProtocol | None,
     tasks: int | None,
     threads: int | None,
@@ -209,7 +209,6 @@ def worker(
       minikafka worker images.jobs:resize --topic uploads --group images \\
           --processes 4 --handler-timeout 60 --dead-letter-topic uploads.dead
     """
-    names = name  # Programs that call the command know the argument by its released name.
     with _exit_statuses():
         options = ServiceOptions(
             cluster=cluster_options_of(bootstrap),

@@ -68,13 +68,13 @@ from ...protocol.primitives import ProtocolError
 from ...protocol.topic_partition import TopicPartition
 from ..errors import UnsupportedByCluster
 from ..group.coordinator import Coordinator
-from ..group.offsets import OffsetAndMetadata, Offsets, commit_topics, partition_codes
+from ..group.offsets import Offsets, commit_topics, partition_codes
 from ..network import requests
 from ..network.metadata import BrokerAddress, error_code_of
 from ..network.network import Network
 from ..network.outcome import Outcome, raise_first
 from ..network.reactions import ADMIN_GROUP
-from ..record import FINISHED_PREFIX
+from ..record import FINISHED_PREFIX, OffsetAndMetadata
 
 CLASSIC: Final = "classic"
 CONSUMER: Final = "consumer"

@@ -11,9 +11,10 @@ from typing import NamedTuple, Protocol, TypeAlias
 
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
-from ..group.offsets import CommittedOffsets, OffsetAndMetadata, Offsets
+from ..group.offsets import CommittedOffsets, Offsets
 from ..network.metadata import TopicInfo
 from ..network.requests import OffsetAndTimestamp
+from ..record import OffsetAndMetadata
 from .groups import SHARE, GroupDescription, GroupListing
 from .share_offsets import ShareOffset
 

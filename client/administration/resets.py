@@ -9,8 +9,8 @@ from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from ...protocol.topic_partition import TopicPartition
-from ..group.offsets import OffsetAndMetadata
 from ..network.requests import EARLIEST, LATEST, NO_OFFSET
+from ..record import OffsetAndMetadata
 from .positions import Admin, Position, Positions, write_offsets
 from .start_position import AtOffset, AtTime, StartPosition, start_offset
 

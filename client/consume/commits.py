@@ -32,10 +32,11 @@ from ...protocol.api.offset_commit import (
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..group.coordinator import Coordinator
-from ..group.offsets import Commit, CommittedOffsets, GroupMetadata, OffsetAndMetadata, TopicIdOf
+from ..group.offsets import Commit, CommittedOffsets, GroupMetadata, TopicIdOf
 from ..network.network import Network
 from ..network.reactions import OFFSET_COMMIT, Reaction
 from ..network.retry_warnings import is_unavailability
+from ..record import OffsetAndMetadata
 from .subscription import PartitionState, Subscription
 
 log = logging.getLogger(__name__)

@@ -643,13 +643,9 @@ class GroupSession:
 
     def identity(self) -> GroupMetadata:
         """Return the membership to commit with; raises KafkaError without a valid one."""
-        identity = self._membership()
-        identity.topic_id_of = self._subscription.topic_id_of
-        return identity
-
-    def _membership(self) -> GroupMetadata:
+        topic_id_of = self._subscription.topic_id_of
         if self._driver is None:
-            return GroupMetadata(self._coordinator.key)
+            return GroupMetadata(self._coordinator.key, topic_id_of=topic_id_of)
         member = self._driver.member
         if member.error is not None:
             raise member.error
@@ -662,7 +658,7 @@ class GroupSession:
             )
         instance_id = self._settings.member.instance_id
         return GroupMetadata(
-            self._coordinator.key, member.generation, member.member_id, instance_id
+            self._coordinator.key, member.generation, member.member_id, instance_id, topic_id_of
         )
 
     def _on_commit_refused(

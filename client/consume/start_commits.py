@@ -28,10 +28,11 @@ from typing import Final
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..group.coordinator import Coordinator
-from ..group.offsets import CommittedOffsets, OffsetAndMetadata, fetch_committed
+from ..group.offsets import CommittedOffsets, fetch_committed
 from ..network.metadata import TopicInfo
 from ..network.network import Network
 from ..network.requests import EARLIEST
+from ..record import OffsetAndMetadata
 from .commits import Commits
 from .fetcher import Fetcher
 from .positions import listed

@@ -14,8 +14,9 @@ only names, and is asked for the ids just before.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from ...protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 from ...protocol.api.offset_fetch import (
@@ -36,8 +37,7 @@ from ..network import requests
 from ..network.metadata import by_topic
 from ..network.network import Network
 from ..network.reactions import METADATA, OFFSET_FETCH
-from ..record import ConsumerRecord
-from ..record import OffsetAndMetadata as OffsetAndMetadata
+from ..record import ConsumerRecord, OffsetAndMetadata
 from .coordinator import Coordinator
 
 if TYPE_CHECKING:  # No client needs all of these modules.
@@ -53,21 +53,19 @@ TopicIdOf = Callable[[TopicPartition, int], bytes]
 """Returns the id of the topic from which an offset was read; zeros if it is unknown."""
 
 
-class _Membership(NamedTuple):
+@dataclass(frozen=True)
+class GroupMetadata:
+    """A consumer group, and the member for which offsets are committed; by default none."""
+
     group_id: str
     generation: int = -1
     member_id: str = ""
     instance_id: str | None = None
+    topic_id_of: TopicIdOf | None = field(default=None, compare=False, repr=False)
 
-
-class GroupMetadata(_Membership):
-    """A consumer group, and the member for which offsets are committed; by default none."""
-
-    topic_id_of: TopicIdOf | None = None
-    """Set by the consumer. It is not a field, because programs may unpack the four others."""
-
-    def __getstate__(self) -> None:
-        """Leave the consumer out of copies."""
+    def __getstate__(self) -> dict[str, object]:
+        """Leave the consumer, which `topic_id_of` refers to, out of copies."""
+        return {**vars(self), "topic_id_of": None}
 
 
 CommittedOffsets = Mapping[TopicPartition, OffsetAndMetadata]

@@ -1,7 +1,6 @@
 """The options of the clients.
 
 config            their names, defaults and checks
-default           tells a default from the same value as an argument
 address           finds the cluster, in the arguments or the environment
 durations         timedeltas in place of seconds and milliseconds
 config_file       reads them from a properties file

@@ -42,6 +42,10 @@ _JAVA_NAME: Final = re.compile(r"\w+(\.\w+)+")
 _PROTOCOL_PREFIX: Final = re.compile(r"^(SASL_)?(PLAINTEXT|SSL)://", re.IGNORECASE)
 
 
+class Default(int):
+    """The default of an option, which differs by its type from the same value set by the user."""
+
+
 def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:
     """Check the keyword arguments of a client's constructor, and suggest names for unknown ones.
 

@@ -10,7 +10,7 @@ is still waiting. After an overlap, batches linger as usual for OVERLAP_MEMORY_M
 
 from typing import Final
 
-from ..options.default import Default
+from ..options.config import Default
 from .accumulator import BatchDelivery
 
 DEFAULT_LINGER_MS: Final[int] = Default(5)

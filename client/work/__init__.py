@@ -15,7 +15,6 @@ calls             one call of it, in a context of its own, up to the end of what
 failure_report    a failure as text, without its frames
 pauses            the backoff, and the probes of a paused worker
 retries           the retry policy, and retries that wait in memory
-delayed_retries   the limits of those that wait in the cluster (see tasks/worker)
 forwarder         moves the delayed jobs that are due to their topics
 moves             keeps a moved job from starting before the forwarder has committed
 service           the defaults of a worker that runs as a service

@@ -4,10 +4,10 @@ from collections.abc import Callable
 from random import SystemRandom
 from typing import Final
 
-from ...client.work.delayed_retries import Limits
 from ...client.work.handler import Decision, NotCalled
 from ...client.work.pauses import Backoff
 from ...client.work.retries import Tries
+from ..limits import Limits
 
 UNKNOWN: Final = Limits(max_attempts=30, retry_backoff_s=0.5, retry_backoff_max_s=7200.0)
 """The retries of a job whose task the workers do not have; they last about a day."""

@@ -7,7 +7,6 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
-from importlib import import_module
 from pathlib import Path
 from typing import Any, get_origin
 from unittest import mock
@@ -127,39 +126,6 @@ def test_every_public_function_has_types():
 
 PAGES = (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
 CODE_BLOCK = re.compile(r"^```python\n(.*?)^```", re.DOTALL | re.MULTILINE)
-
-OFFERED = {
-    "admin": """
-        AdminClient BrokerAddress ClientNotRunning ClusterDescription ConfigChange ConfigEntry
-        ConfigResource ElectionType GroupDescription GroupListing GroupMember LogDirInfo
-        NewPartitions NewTopic OffsetAndMetadata OffsetAndTimestamp PartitionInfo
-        PartitionReassignment ProducerState QuorumInfo QuorumReplica TopicInfo TopicPartition
-        TransactionDescription TransactionListing
-    """,
-    "cluster": """
-        Broker CannotConnect ClientNotRunning Cluster Event Partition PartitionOffsets Segment Topic
-        Topics
-    """,
-    "consumer": """
-        AssignorName ClientNotRunning Consumer ConsumerRecord Deserializer IsolationLevel KafkaError
-        KafkaTimeout OffsetAndTimestamp OffsetReset Offsets Partition RebalanceListener
-        TopicPartition
-    """,
-    "producer": """
-        Acks ClientNotRunning CompressionName Delivery ErrorCode Headers KafkaError KafkaTimeout
-        PartitionFunction PartitionerName Producer RecordHeader RecordMetadata Serializer TopicInfo
-    """,
-    "worker": """
-        CannotStartHandler ClientNotRunning Concurrency Consumer Handler HandlerTimeout Inline
-        KafkaError Producer RebalanceListener TopicPartition Until WorkStatistics Worker
-    """,
-}
-
-
-@pytest.mark.parametrize("module", OFFERED)
-def test_a_client_module_offers_the_names_of_version_0_2_0(module):
-    found = vars(import_module(f"minikafka.client.{module}"))
-    assert [name for name in OFFERED[module].split() if name not in found] == []
 
 
 def imports_on(page: Path) -> Iterator[str]:

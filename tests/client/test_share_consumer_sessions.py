@@ -315,8 +315,8 @@ async def test_a_worker_gets_the_records_of_a_fetch_that_it_has_cancelled(leader
         call = asyncio.create_task(member.getmany(DEADLINE_MS))
         await until(lambda: leader.fetches)
         call.cancel()
-        assert [each.offset for each in await member.take_fetched()] == [0, 1]
-        assert await member.take_fetched() == []
+        assert [each.offset for each in await member._feed.take_fetched()] == [0, 1]
+        assert await member._feed.take_fetched() == []
     assert len(leader.fetches) == 1
 
 
@@ -326,7 +326,7 @@ async def test_a_waiting_call_ends_at_its_timeout_an_interruption_or_the_close(l
             await member.getone(10)
         interrupted = asyncio.create_task(member.getmany(10**9))
         await asyncio.sleep(0)
-        member.interrupt()
+        member._feed.interrupt()
         assert await interrupted == {}
         call = asyncio.create_task(member.getone())
         await asyncio.sleep(0)

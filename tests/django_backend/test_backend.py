@@ -126,7 +126,7 @@ def test_hooks_can_use_the_database_and_follow_a_task_to_any_queue(queues, queue
 
     result = here(project.hang).enqueue()
     assert (queues.run(queue), calls) == ((2, 0, 1), [(result.id, 0)] * 2)
-    assert len(task_backends["default"].queue().hooks) == 1
+    assert len(task_backends["default"].queue().on_dead_hooks) == 1
     with pytest.raises(TypeError):
         on_dead(of_task)
 

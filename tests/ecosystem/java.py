@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from minikafka.testing.ports import HOST
+from minikafka.hosting.layout import HOST
 
 from ..support.waiting import DEADLINE_S, block_until
 

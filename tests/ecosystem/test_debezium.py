@@ -15,7 +15,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.hosting.layout import HOST
+from minikafka.testing.ports import ReservedPorts
 
 from ..support.agreement import Cluster
 from ..support.postgres import NAME, Postgres, running_postgres

@@ -6,7 +6,7 @@ Spark's sink for Kafka uses no transactions, so it may repeat a batch after a re
 from functools import partial
 from pathlib import Path
 
-from minikafka.testing.ports import HOST
+from minikafka.hosting.layout import HOST
 
 from ..support.agreement import Cluster
 from .copies import Trial

@@ -22,7 +22,8 @@ from kio.schema.update_features.v1.request import FeatureUpdateKey, UpdateFeatur
 from kio.serial import entity_reader, entity_writer
 from kio.static.primitive import i8, i16, i32
 
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.hosting.layout import HOST
+from minikafka.testing.ports import ReservedPorts
 
 from ..support.waiting import DEADLINE_S, block_until
 from .json_program import JsonProgram

@@ -15,7 +15,8 @@ from confluent_kafka.admin import (
     UserScramCredentialUpsertion,
 )
 
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.hosting.layout import HOST
+from minikafka.testing.ports import ReservedPorts
 
 from ..support.certificates import authority_pem, identity
 

@@ -12,8 +12,9 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from minikafka.hosting.layout import HOST
 from minikafka.hosting.system.files import is_root
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.testing.ports import ReservedPorts
 
 from .waiting import DEADLINE_S, block_until
 

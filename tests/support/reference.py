@@ -47,7 +47,7 @@ INTERNAL = {
         "Outbox.attach",
         "Task.import_path",
     ),
-    *("Queue.ahandle", "Queue.cluster", "Queue.hooks", "Queue.living", "Queue.on_dead_hooks"),
+    *("Queue.ahandle", "Queue.cluster", "Queue.living", "Queue.on_dead_hooks"),
     *("count_failure", "started_workers"),
 }
 """Members of public classes that only the library itself uses."""
@@ -57,8 +57,6 @@ USUAL_CONSTRUCTOR = (
     "Check the options; raises ValueError or TypeError. `start` opens the connections."
 )
 """docs/client-reference.md says this once for all clients."""
-FOR_THE_WORKER = re.compile(r"See `\w+Feed\.")
-"""The docstring of a consumer's method that only a worker calls."""
 
 
 def reference(names: str) -> str:
@@ -113,7 +111,7 @@ def methods(node: ast.ClassDef) -> Iterator[Function]:
         if isinstance(each, Function) and (each.name == "__init__" or is_public(each.name)):
             text = docstring(each)
             is_setter = any(ast.unparse(mark).endswith(".setter") for mark in each.decorator_list)
-            is_internal = f"{node.name}.{each.name}" in INTERNAL or FOR_THE_WORKER.match(text)
+            is_internal = f"{node.name}.{each.name}" in INTERNAL
             if text and not is_setter and not is_internal:
                 yield each
 

@@ -137,12 +137,12 @@ async def test_a_hook_runs_although_an_old_worker_has_given_its_job_up(name, que
     await queues.arun(old)
     await queues.arun(new)
     [letter] = queues.dead_letters(old)
-    await new.aenqueue_many(hook_jobs(letter, new.hooks))
+    await new.aenqueue_many(hook_jobs(letter, new.on_dead_hooks))
     with monkeypatch.context() as like_0_5:
         like_0_5.setattr(tries, "UNKNOWN", old.limits)
         like_0_5.setattr(hook_sender.HookSender, "_declare", lambda _: asyncio.sleep(0))
         assert await queues.arun(old) == RunResult(done=0, retried=0, failed=1)
-    assert [len(hook_jobs(each, new.hooks)) for each in queues.dead_letters(old)] == [1, 1]
+    assert [len(hook_jobs(each, new.on_dead_hooks)) for each in queues.dead_letters(old)] == [1, 1]
     async with asyncio.timeout(DEADLINE_S), QueueWorker(new) as worker:
         await worker.run(until=lambda statistics: statistics.done)
     assert calls == [(job.id, letter.error)]
@@ -197,7 +197,7 @@ async def test_a_mark_in_a_hook_log_that_was_created_again_prevents_a_second_cal
         await without.task(end).aenqueue("reject")
         await queues.arun(without)
         [letter] = queues.dead_letters(without)
-        await sender._send(hook_jobs(letter, with_hook.hooks))
+        await sender._send(hook_jobs(letter, with_hook.on_dead_hooks))
         await sender._catch_up(0)
     assert await queues.arun(with_hook) == RunResult(done=1, retried=0, failed=0)
 
@@ -279,15 +279,3 @@ def test_a_wrong_or_second_hook_is_refused():
     assert task.on_dead(print) is print
     with pytest.raises(ValueError, match="end"):
         task.on_dead(lambda job, error: None)
-
-
-def test_a_subclass_may_use_the_name_hooks_for_something_else(name, queues):
-    class Audited(Queue):
-        hooks = ("audit",)
-
-    queue, seen = Audited(name, partitions=1, max_attempts=1), []
-    assert queue.hooks == ("audit",)
-    queue.hooks = None
-    queue.on_dead(lambda job, _: seen.append(job.task))
-    queue.task(name="divide")(lambda: 1 / 0).enqueue()
-    assert (queues.run(queue).failed, seen) == (1, ["divide"])

@@ -204,23 +204,7 @@ def test_a_stored_job_goes_only_to_a_queue_with_its_task(queue, queues):
     assert queues.enqueued(queue) == [job]
 
 
-def test_the_names_of_a_queue_load_from_the_module_that_older_pickles_name():
-    stored = b"cminikafka.client.queues.names\nQueueNames\n."
-    assert pickle.loads(stored) is type(reports.names)  # noqa: S301
-
-
-def test_a_queue_keeps_the_hooks_of_an_older_pickle():
-    older = Queue("older")
-    older.on_dead(print)
-    hooks = vars(older)["hooks"] = vars(older).pop("on_dead_hooks")
-    loaded = pickle.loads(pickle.dumps(older))  # noqa: S301
-    assert loaded.limits_of("any") == older.limits
-    assert loaded.on_dead_hooks == hooks
-
-
-def test_processes_load_from_a_pickle_that_has_only_their_count():
-    stored = b"\x80\x02cminikafka.client.work.runners\nProcesses\n)\x81]K\x02ab."
-    assert pickle.loads(stored) == Processes(2)  # noqa: S301
+def test_processes_keep_their_limit_in_a_pickle():
     limited = Processes(2, max_jobs_per_process=5)
     assert pickle.loads(pickle.dumps(limited)) == limited  # noqa: S301
 

@@ -9,10 +9,11 @@ from contextlib import closing
 import pytest
 
 from minikafka.client.admin import PartitionInfo
+from minikafka.hosting.layout import HOST
 from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker, BrokerFailed
 from minikafka.testing.cluster import Cluster
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.testing.ports import ReservedPorts
 
 from ..support.waiting import block_until
 

@@ -12,6 +12,7 @@ import os
 import ssl
 from struct import Struct
 
+from minikafka.hosting.layout import HOST
 from minikafka.protocol import sasl, scram
 from minikafka.protocol.api.api_versions import ApiVersion, ApiVersionsResponse
 from minikafka.protocol.api.produce import ProduceRequest
@@ -27,7 +28,7 @@ from minikafka.protocol.header import (
     decode_request_start,
     has_flexible_request_header,
 )
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.testing.ports import ReservedPorts
 
 from ..support.certificates import authority_pem, server_context
 from .scripted_broker import API_VERSIONS, PRODUCE, frame_of

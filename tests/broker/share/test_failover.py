@@ -10,6 +10,7 @@ from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.metadata.records import PartitionChanged
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import DeliveryState, SharePartitionKey, StateBatch
+from minikafka.hosting.layout import HOST
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,
     CreateTopicsRequestAssignment,
@@ -24,7 +25,6 @@ from minikafka.protocol.api.list_offsets import (
 )
 from minikafka.protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE
 from minikafka.protocol.errors import ErrorCode
-from minikafka.testing.ports import HOST
 
 from ...support import agreement
 from ...support.parts import parts_of

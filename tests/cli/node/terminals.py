@@ -11,7 +11,7 @@ from random import SystemRandom
 import pytest
 
 from minikafka.cli.node.local_cluster import ports_from
-from minikafka.testing.ports import why_unavailable
+from minikafka.hosting.layout import why_unavailable
 
 from ...support.commands import MINIKAFKA
 from ...support.waiting import DEADLINE_S, block_until

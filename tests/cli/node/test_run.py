@@ -15,8 +15,9 @@ from typing import Any
 import pytest
 
 from minikafka.cli.node.run import report_exits, run
+from minikafka.hosting.layout import HOST
 from minikafka.testing import cluster as kit
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.testing.ports import ReservedPorts
 
 from ...support.agreement import Cluster
 from ...support.commands import Command, run_process

@@ -11,7 +11,8 @@ from minikafka.client.consume.commits import Commits
 from minikafka.client.consume.subscription import Subscription
 from minikafka.client.errors import KafkaTimeout
 from minikafka.client.group.coordinator import Coordinator
-from minikafka.client.group.offsets import GroupMetadata, OffsetAndMetadata, Offsets
+from minikafka.client.group.offsets import GroupMetadata, Offsets
+from minikafka.client.record import OffsetAndMetadata
 from minikafka.protocol.api.offset_commit import OffsetCommitResponse
 from minikafka.protocol.errors import ErrorCode, KafkaError, UnknownMemberId, UnknownServerError
 from minikafka.protocol.topic_partition import TopicPartition

@@ -414,7 +414,7 @@ async def test_records_beyond_a_workers_limit_leave_room_for_other_partitions(mo
         consumer = consumer_of(broker)
         async with consumer:
             await until(consumer._subscription.buffered_bytes)
-            consumer.limit({TopicPartition("t", 0): 0})
+            consumer._feed.limit({TopicPartition("t", 0): 0})
             assert await values(consumer, 2) == [b"1", b"1"]
 
 

@@ -16,7 +16,8 @@ from minikafka import (
 )
 from minikafka.client.consume import start_commits
 from minikafka.client.consume.commits import Commits
-from minikafka.client.group.offsets import Commit, OffsetAndMetadata
+from minikafka.client.group.offsets import Commit
+from minikafka.client.record import OffsetAndMetadata
 
 from ...support.waiting import DEADLINE_MS, until
 from ...transport.scripted_broker import SILENCE

@@ -5,7 +5,8 @@ from collections.abc import Callable
 import pytest
 
 from minikafka.client.errors import KafkaTimeout, UnsupportedByCluster
-from minikafka.client.group.offsets import OffsetAndMetadata, fetch_committed
+from minikafka.client.group.offsets import fetch_committed
+from minikafka.client.record import OffsetAndMetadata
 from minikafka.protocol.api.offset_commit import (
     OffsetCommitRequest,
     OffsetCommitRequestPartition,

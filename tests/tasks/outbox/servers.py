@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
-from minikafka.testing.ports import HOST, ReservedPorts
+from minikafka.hosting.layout import HOST
+from minikafka.testing.ports import ReservedPorts
 
 from ...support.postgres import USER, running_postgres
 from ...support.waiting import DEADLINE_S, block_until
