@@ -232,34 +232,22 @@ class Cluster(Client[Running]):
         )
 
     async def share_windows(self, node_id: int, group_id: str) -> tuple[ShareWindow, ...]:
-        """Return the records in flight of a share group, in the partitions that a node leads.
-
-        Raises UnsupportedByCluster unless the node runs minikafka 0.3.0 or later.
-        """
+        """Return the records in flight of a share group, in the partitions that a node leads."""
         _, control, timeout_ms = self._require_running()
         return (await control.ask(node_id, DescribeWindows(group_id), Windows, timeout_ms)).windows
 
     async def security_report(self, node_id: int) -> SecurityReport:
-        """Return what is wrong with the security between one node and the others, in sentences.
-
-        Raises UnsupportedByCluster unless the node runs minikafka 0.3.0 or later.
-        """
+        """Return what is wrong with the security between one node and the others, in sentences."""
         _, control, timeout_ms = self._require_running()
         return await control.ask(node_id, CheckSecurity(), SecurityReport, timeout_ms)
 
     async def storage_report(self, node_id: int) -> StorageReport:
-        """Return the damage, the repairs and a full disk of one node, in sentences.
-
-        Raises UnsupportedByCluster unless the node runs minikafka 0.4.0 or later.
-        """
+        """Return the damage, the repairs and a full disk of one node, in sentences."""
         _, control, timeout_ms = self._require_running()
         return await control.ask(node_id, CheckStorage(), StorageReport, timeout_ms)
 
     async def link_report(self, node_id: int) -> LinkReport:
-        """Return the running nodes that one node cannot reach within 5 s.
-
-        Raises UnsupportedByCluster unless the node runs minikafka 0.9.0 or later.
-        """
+        """Return the running nodes that one node cannot reach within 5 s."""
         _, control, timeout_ms = self._require_running()
         return await control.ask(node_id, CheckLinks(), LinkReport, timeout_ms)
 

@@ -74,7 +74,8 @@ def hook_jobs(letter: "DeadLetter", hooks: Container[str]) -> list[Job]:
         metadata = {**dead.metadata, MARK: {"error": letter.error, "job": rest}}
         names = [hook_name(dead.task), hook_name(ANY_TASK)]
     elif letter.error.startswith("UnknownTask:") and f"{dead.task!r:.200}" in letter.error:
-        names, metadata = [dead.task], dead.metadata  # A worker of 0.5.0 may give it up at once.
+        # A stored letter may be a hook's job that a worker without that hook has given up.
+        names, metadata = [dead.task], dead.metadata
     else:  # A hook has no hook.
         return []
     now = datetime.fromtimestamp(now_s(), UTC)

@@ -6,8 +6,8 @@ second copy adds the records written since the first.
 
 A commit also says how far the source is *checked*: below that offset, no deletion has gone
 unnoticed. It can be beyond the last copied record, because markers and aborted records have offsets
-too. Older versions reject any other metadata, so the distance is stored in the commit's otherwise
-unused leader epoch. They store -1 there, which means that nothing is checked.
+too. The distance is stored in the commit's otherwise unused leader epoch, where -1 means that
+nothing is checked.
 """
 
 from collections.abc import Iterable
@@ -38,7 +38,7 @@ class CopyProgress(NamedTuple):
 def progress_in(commit: OffsetAndMetadata, source_id: str) -> CopyProgress | None:
     """Return the progress that a commit stores; None if it belongs to another source topic."""
     saved_id, _, offset = commit.metadata.partition(" ")
-    # Older versions stored only the cluster id.
+    # An old commit has only the cluster id, without that of the topic.
     if saved_id not in (source_id, source_id.partition("/")[0]) or not offset.isdecimal():
         return None
     return CopyProgress(int(offset), commit.offset)

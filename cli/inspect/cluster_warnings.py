@@ -192,5 +192,5 @@ def cluster_warnings(
     for node_id in quorum.missing_votes if quorum is not None else ():
         yield (
             f"node {node_id} has no vote, because its data directory is new; it gets the vote when "
-            "it has caught up and all nodes run version 0.3.0 or later"
+            "it has caught up"
         )

@@ -1,4 +1,4 @@
-"""`minikafka lab burst`: the original load on a task queue, while a worker is killed."""
+"""`minikafka lab burst`: a burst of requests on a task queue, while a worker is killed."""
 
 import asyncio
 import os

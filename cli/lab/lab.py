@@ -1,4 +1,4 @@
-"""`minikafka lab`: the original experiments, run and measured on this machine.
+"""`minikafka lab`: experiments with queues and workers, run and measured on this machine.
 
     load-levelling   a burst of requests, with and without a queue               lab.py
     burst            the same load on a task queue; a worker is killed           burst.py

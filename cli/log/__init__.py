@@ -3,5 +3,5 @@
 log                  the command
 dump, segment_dump   print the files of a data directory
 repair               makes a damaged partition usable again
-recompress           makes lz4 batches of older versions readable for Java clients
+recompress           makes lz4 batches with linked blocks readable for Java clients
 """

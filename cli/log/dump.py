@@ -73,7 +73,7 @@ _SEGMENT_FILE: Final = re.compile(
     r"(\d{20})(?:\.stale\d+)?\.(log|cut|index|timeindex|txnindex|snapshot)((?:\.\d+)?\.cut)*",
     re.ASCII,
 )
-"""Further .cut files of a segment have a number; 0.3.0 and earlier repeated the suffix."""
+"""Further .cut files of a segment have a number, or in old data a repeated suffix."""
 
 
 class Name(NamedTuple):

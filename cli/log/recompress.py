@@ -1,4 +1,4 @@
-"""`minikafka log recompress`: makes lz4 batches of older versions readable for Java clients.
+"""`minikafka log recompress`: makes lz4 batches with linked blocks readable for Java clients.
 
 broker/log/recompression.py does the work. The command takes the node's lock, so the node must not
 be running.
@@ -27,9 +27,9 @@ def recompress(directory: str, dry_run: bool) -> None:
 
     DIR is the data directory of a node, or the directory of one partition. Stop the node first.
 
-    Older versions of minikafka wrote lz4 with linked blocks, which Java clients reject ("Dependent
-    block stream is unsupported"). Offsets, timestamps and records do not change, and neither do
-    other batches.
+    Java clients reject lz4 with linked blocks ("Dependent block stream is unsupported"), as
+    minikafka 0.1.0 wrote it. Offsets, timestamps and records do not change, and neither do other
+    batches.
 
     \b
     Example:

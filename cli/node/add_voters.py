@@ -21,8 +21,7 @@ def add_voters(data_dir: str, node_ids: tuple[int, ...]) -> None:
     3`. Then stop all nodes, and run this command with the directory of the only voter and the ids
     of the new ones. Finally, start all these nodes with the same --voters, and without --join.
 
-    The voters cannot change again, and versions before 0.6.0 cannot use the cluster afterwards. If
-    the command is interrupted, run it again.
+    The voters cannot change again. If the command is interrupted, run it again.
 
     \b
     Examples:

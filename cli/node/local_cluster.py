@@ -24,7 +24,7 @@ MAX_NODES: Final = 100
 FIRST_TEMPORARY_PORT: Final = 32_768
 """Linux uses ports from here on for outgoing connections; macOS starts higher."""
 NODES_DIR: Final = Path("minikafka-data")
-"""The default directory of `minikafka serve`, and of clusters created by version 0.1.0."""
+"""The default directory of `minikafka serve`. An old cluster may have its nodes here too."""
 CLUSTER_DIR: Final = NODES_DIR / "cluster"
 TWO_NODES: Final = (
     "a cluster of 2 nodes survives no failure, because a majority of 2 voters is both of them; "
@@ -54,7 +54,7 @@ def create_directory(data_dir: Path) -> None:
 
 
 def default_directory(count: int) -> Path:
-    """Return CLUSTER_DIR, or NODES_DIR if version 0.1.0 created a cluster there."""
+    """Return CLUSTER_DIR, or NODES_DIR if only that has the nodes of a cluster."""
     if count == 1:
         return NODES_DIR  # A cluster of one node is the node that `minikafka serve` starts.
     is_old_cluster = (NODES_DIR / "node-1" / QUORUM_STATE).exists()
@@ -92,8 +92,8 @@ def stored_voters(node_dir: Path) -> set[int]:
 def last_node(data_dir: Path) -> int:
     """Return the highest id of the nodes whose data is in this directory; 0 if there is none.
 
-    The web UI may have added nodes. `minikafka serve` uses the same directory as clusters created
-    by version 0.1.0, so nodes of other clusters do not count, nor do those that are running.
+    The web UI may have added nodes. A cluster may share its directory with `minikafka serve`, so
+    nodes of other clusters do not count, nor do those that are running.
     """
     clusters: dict[int, str] = {}
     for path in data_dir.glob(f"node-*/{META_PROPERTIES}"):

@@ -1,8 +1,8 @@
 """The defaults of a worker that runs as a service: `minikafka worker`, and the worker of a queue.
 
-The defaults of `Worker` and `Consumer` must stay as they were released. These suit a work queue: a
-new group starts at the oldest record, a rebalance moves only the partitions that it must, and a
-handler gets minutes to finish before its record goes to another worker.
+They suit a work queue: a new group starts at the oldest record, a rebalance moves only the
+partitions that it must, and a handler gets minutes to finish before its record goes to another
+worker.
 """
 
 import logging

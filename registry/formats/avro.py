@@ -39,7 +39,7 @@ class ParsedSchema:
         return json_text.dump(self._types.printed(sort=normalize))
 
     def as_written(self, *, normalize: bool) -> str:
-        """Return the text that 0.4.0 has stored for this spelling."""
+        """Return the text in the writer's own spelling, which old stored schemas have."""
         return json_text.dump(as_written(_load(self._text), "", normalize))
 
     def resolved(self) -> str:

@@ -209,7 +209,7 @@ def name_of(kind: Type) -> str:
 
 
 def as_written(schema: Any, namespace: str, sort: bool) -> Any:
-    """Return a valid schema with short names and all its attributes, as 0.4.0 has stored it."""
+    """Return a valid schema with short names and all its attributes, like old stored schemas."""
     if isinstance(schema, list):
         return [as_written(each, namespace, sort) for each in cast(list[Any], schema)]
     if isinstance(schema, str) or len(schema) == 1:
@@ -261,7 +261,7 @@ def _strings(value: Attributes, name: str) -> list[str]:
 
 def _aliases(value: Attributes) -> list[str]:
     if value.get("type") in NAMED and isinstance(value.get("aliases"), str):
-        return [value["aliases"]]  # Java refuses this, but 0.4.0 has stored it.
+        return [value["aliases"]]  # Java refuses this, but old stored schemas have it.
     return _strings(value, "aliases") if value.get("aliases") else []
 
 

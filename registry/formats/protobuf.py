@@ -54,7 +54,7 @@ class ParsedSchema:
                 protobuf_maps.adopt_written_entries(imports[-1])
         self._is_descriptor = _from_base64(text) is not None
         self._load(_descriptor(text, imports), imports)
-        # 0.4.0 has stored texts in exactly this form, wherever the writer had its entries.
+        # Old stored schemas have exactly this form, wherever the writer had its entries.
         has_old_form = text == self._text(self._file, keeps_indexes=False)
         if self._is_descriptor:  # A client can send any, and only text that compiles may be stored.
             self._file = _descriptor(self._text(self._file), imports)

@@ -7,7 +7,7 @@ writer and reader must agree on where the entries count:
     a descriptor                   at its place in `nested_type`
     text that writes it out        where it stands; Java prints generated classes in this way
     text with `map<K, V>`          after all other messages, as in Confluent's Java serializers
-    text that 0.4.0 has stored     where its field stands, as in Google's compiler
+    old text in the registry       where its field stands, as in Google's compiler
 """
 
 from collections import Counter

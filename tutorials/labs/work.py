@@ -1,6 +1,6 @@
 """The kinds of work and the kinds of workers that lab 2 compares.
 
-    printing    print the numbers from 0 to 1000    as in the original experiment
+    printing    print the numbers from 0 to 1000    as for logging
     waiting     wait for a millisecond              as for a database
     computing   10,000 multiplications              the worst case for the interpreter lock
 

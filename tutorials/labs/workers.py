@@ -7,7 +7,7 @@ and has started its threads or processes.
 
     matrix    4 kinds of workers, 3 kinds of work, a heavy and a light load
     sweep     thread pools of 1 to 64 threads, with waiting and computing, under heavy load
-    outputs   the original's 3 kinds of workers, printing to a fast output and to two slow ones
+    outputs   the 3 kinds with threads only, printing to a fast output and to two slow ones
 """
 
 import asyncio

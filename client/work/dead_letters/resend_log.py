@@ -34,7 +34,7 @@ class Batch(NamedTuple):
     block: int
     bits: int = 0
     leader_epoch: int = NO_EPOCH
-    """The partition's epoch when the letters were read; not in entries before version 0.7.0."""
+    """The partition's epoch when the letters were read; old entries lack it."""
 
     def with_only(self, offsets: Iterable[int]) -> "Batch":
         """Return a set of just the dead letters at these offsets, which are in this block."""

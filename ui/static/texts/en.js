@@ -71,7 +71,7 @@ export default {
   start: "Start",
   nodeIs: (id, state) => `node ${id} is ${state}`,
   missingVote: (id) =>
-    `node ${id} has no vote in controller elections, because its data directory is new; it can vote once it has caught up and all nodes run version 0.3.0 or later`,
+    `node ${id} has no vote in controller elections, because its data directory is new; it can vote once it has caught up`,
   noController:
     "no controller at present: until a majority of the voters elects one, topics cannot change and partitions get no new leader",
   noMajorityLeft: "no majority is left: there is no controller, and the partitions cannot be written or read until more than half of the voters run and reach each other",
