@@ -2,7 +2,7 @@
 
 import contextlib
 from collections.abc import AsyncGenerator, Callable, Container
-from contextlib import AsyncExitStack, aclosing
+from contextlib import aclosing
 from typing import NamedTuple, Unpack
 
 from ...options.address import find_address
@@ -10,7 +10,11 @@ from ...options.config import parse_servers, suggest_keywords
 from ...options.security import connector_of
 from ...options.security_options import SecurityOptions
 from .letter import DeadLetter
-from .resending import Clients, Run, in_batches, select
+from .listing import LetterReader
+from .resending import Resender, in_batches
+from .resent_letters import ResentLetters
+from .selection import select
+from .session import Clients, Session
 
 
 class ResendResult(NamedTuple):
@@ -68,9 +72,9 @@ class DeadLetterTopic:
         records or if a condition is invalid, and KafkaError.
         """
         selection = select(partition, offset, since_ms, until_ms, error, task)
-        async with self._open() as run:
-            await run.note_unfinished()
-            async with aclosing(run.letters(selection)) as letters:
+        async with self._open() as (known, session):
+            await known.note_unfinished()
+            async with aclosing(LetterReader(known, session).letters(selection)) as letters:
                 async for letter in letters:
                     yield letter
 
@@ -104,22 +108,23 @@ class DeadLetterTopic:
         """
         selection = select(partition, offset, since_ms, until_ms, error, task)
         resent = selected = 0
-        async with (
-            self._open() as run,
-            aclosing(in_batches(run.letters(selection, needs_contents=True))) as batches,
-        ):
+        async with self._open() as (known, session):
             if dry_run:
-                await run.note_unfinished()
-            async for batch in batches:
-                letters = [each for each in batch if each.is_resent or not (skip and skip(each))]
-                written = await (run.rehearse(letters) if dry_run else run.resend(letters))
-                selected += len(letters)
-                resent += len(written)
-                if on_letter is not None:
-                    for letter in written:
-                        on_letter(letter)
-            if run.refusal is not None:
-                raise run.refusal
+                await known.note_unfinished()
+            resender = Resender(known, session)
+            write = resender.rehearse if dry_run else resender.resend
+            found = LetterReader(known, session).letters(selection, needs_contents=True)
+            async with aclosing(in_batches(found)) as batches:
+                async for batch in batches:
+                    letters = [e for e in batch if e.is_resent or not (skip and skip(e))]
+                    written = await write(letters)
+                    selected += len(letters)
+                    resent += len(written)
+                    if on_letter is not None:
+                        for letter in written:
+                            on_letter(letter)
+            if resender.refusal is not None:
+                raise resender.refusal
         return ResendResult(resent, selected - resent)
 
     async def resent_offsets(self) -> Container[tuple[int, int]]:
@@ -127,20 +132,17 @@ class DeadLetterTopic:
 
         Raises the same errors as `letters`.
         """
-        async with self._open() as run:
-            await run.note_unfinished()
-            return run.resent
+        async with self._open() as (known, _):
+            await known.note_unfinished()
+            return known.log
 
     @contextlib.asynccontextmanager
-    async def _open(self) -> AsyncGenerator[Run]:
+    async def _open(self) -> AsyncGenerator[tuple[ResentLetters, Session]]:
         servers, connector = self._servers, self._connector
         if servers is None:
             servers, connector = find_address(None, connector if self._has_security else None)
-        clients = Clients(servers, *self._options, connector)
-        async with AsyncExitStack() as stack:
-            admin = clients.admin()
-            await stack.enter_async_context(admin)
-            (topic,) = await admin.describe_topics([self._topic])
-            run = Run(topic, clients, admin, stack)
-            await run.start()
-            yield run
+        async with Session(Clients(servers, *self._options, connector)).opened() as session:
+            (topic,) = await session.admin.describe_topics([self._topic])
+            known = ResentLetters(topic, session)
+            await known.start()
+            yield known, session

@@ -3,6 +3,7 @@
 import pytest
 
 from minikafka.client.work.dead_letters import resending, topic
+from minikafka.client.work.dead_letters.resent_letters import ResentLetters
 from minikafka.tasks.admin.admin import QueueAdmin
 from minikafka.tasks.formats.names import TASK_PREFIX, owned_by
 from minikafka.transport.connector import PLAINTEXT
@@ -55,7 +56,7 @@ async def test_a_letter_that_is_newer_than_the_metadata_is_resent_once(broker, s
     begin_epoch(broker, shop)
     shop.fail([b"a"])
     with monkeypatch.context() as patch:
-        patch.setattr(topic, "Run", lambda _, *others: resending.Run(stale, *others))
+        patch.setattr(topic, "ResentLetters", lambda _, session: ResentLetters(stale, session))
         assert await shop.letters.resend() == (1, 0)
     assert await shop.letters.resend() == (0, 1)
 

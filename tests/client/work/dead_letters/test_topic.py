@@ -23,7 +23,7 @@ from minikafka import (
     sync,
 )
 from minikafka.client.copies import Copier, CopyProducer
-from minikafka.client.work.dead_letters import resending
+from minikafka.client.work.dead_letters import resending, resent_letters, session
 from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS
 
 from ....support.dead_letters import HEADERS, NOW_MS, Shop, dead_letter, listed, new_shop
@@ -147,7 +147,7 @@ async def test_a_run_after_a_crash_waits_for_records_above_the_high_watermark(
         with pytest.raises(ConnectionAbortedError):
             await shop.letters.resend()
     assert await listed(shop) == [(b"a", False)]  # A list does not wait.
-    read = resending.Run._read
+    read = session.Session.read
 
     def end_fault_at_search(run, consumer, name, offsets):
         if name.topic == shop.topic:
@@ -155,7 +155,7 @@ async def test_a_run_after_a_crash_waits_for_records_above_the_high_watermark(
         return read(run, consumer, name, offsets)
 
     monkeypatch.setattr(resending, "CLAIM_S", 0)
-    monkeypatch.setattr(resending.Run, "_read", end_fault_at_search)
+    monkeypatch.setattr(session.Session, "read", end_fault_at_search)
     assert await shop.letters.resend() == (0, 1)
     assert shop.values() == [b"a"]
 
@@ -326,7 +326,7 @@ async def test_a_letter_of_a_broker_gets_its_contents_from_the_original_topic(sh
 
 
 async def test_a_record_that_cannot_be_decoded_hides_no_letter(shop, monkeypatch):
-    monkeypatch.setattr(resending, "Consumer", partial(Consumer, max_decompressed_bytes=1000))
+    monkeypatch.setattr(session, "Consumer", partial(Consumer, max_decompressed_bytes=1000))
     async with Producer(bootstrap_servers=shop.servers, compression_type="gzip") as producer:
         for offset, value in enumerate([b"small", bytes(5000)]):
             await producer.send_and_wait(shop.topic, value, partition=1)
@@ -363,12 +363,12 @@ async def test_a_record_of_a_topic_that_was_created_again_is_another_one(shop):
 
 def test_the_digest_in_a_stored_claim_stays_the_same():
     record = ProducerRecord("orders", b"value", b"key", [("trace", None)])
-    assert resending._contents_digest(record) == "53c2bafa36100a1cfa22a3f789ea8c33"
+    assert resent_letters.contents_digest(record) == "53c2bafa36100a1cfa22a3f789ea8c33"
 
 
 async def test_a_run_waits_for_a_claim_only_until_it_has_a_result(shop, monkeypatch):
     shop.fail([b"a"])
-    write, end_claim, is_waiting, others = resending._write, resending.Run._end_claim, [], []
+    write, end_claim, is_waiting, others = resending._write, resending.Resender._end_claim, [], []
 
     async def write_late(*arguments):
         others.append(asyncio.create_task(shop.letters.resend()))
@@ -379,7 +379,7 @@ async def test_a_run_waits_for_a_claim_only_until_it_has_a_result(shop, monkeypa
         is_waiting.append(True)
         return end_claim(run, claim)
 
-    monkeypatch.setattr(resending.Run, "_end_claim", wait)
+    monkeypatch.setattr(resending.Resender, "_end_claim", wait)
     with mock.patch.multiple(resending, _write=write_late, WRITE_S=DEADLINE_S, CLAIM_S=3600):
         assert (await shop.letters.resend(), await others[0]) == ((1, 0), (0, 1))
 
@@ -395,7 +395,7 @@ async def test_a_forbidden_topic_is_left_out_but_an_outage_ends_the_run(shop, mo
 
     shop._replace(topic="unusable").fail([b"a"])
     shop.fail([b"b"])
-    monkeypatch.setattr(resending._Admin, "describe_topics", describe)
+    monkeypatch.setattr(session.OffsetAdmin, "describe_topics", describe)
     with pytest.raises(KafkaError) as raised:
         await shop.letters.resend()
     assert raised.value.code is code
@@ -409,7 +409,7 @@ async def test_a_run_asks_for_the_partitions_of_a_topic_once(shop, monkeypatch):
 
     asked = []
     shop.fail([b"a", b"b"])
-    monkeypatch.setattr(resending._Admin, "describe_topics", describe)
+    monkeypatch.setattr(session.OffsetAdmin, "describe_topics", describe)
     assert await shop.letters.resend(dry_run=True) == (2, 0)
     assert asked.count(shop.topic) == 1
 
