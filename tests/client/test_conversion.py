@@ -112,7 +112,7 @@ def with_note():
         (list[Order], [GiftOrder(uuid4(), Decimal(1))], r"\[0\]"),
         (float, math.nan, ""),
         (float | None, math.inf, ""),
-        (UUID | str, str(uuid4()), ""),
+        (UUID | str, str(UUID(int=1)), ""),
         (dict[str, bytes], {"a": b"\xff"}, r"\['a'\]"),
         (Private, with_note(), r"\._note"),
         (Doubling, Doubling(number=1), r"\.number"),
