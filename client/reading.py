@@ -23,6 +23,7 @@ from ..protocol.topic_partition import TopicPartition
 from .administration.side_topics import look_up
 from .consumer import Consumer
 from .errors import KafkaTimeout
+from .finite_consumer import FiniteConsumer
 from .record import ConsumerRecord
 
 T = TypeVar("T")
@@ -36,7 +37,7 @@ MAX_PASSES: Final = 3
 _LENGTH_AND_ATTRIBUTES: Final = Struct(">8xi9xh")
 
 
-class Reader(Consumer):
+class Reader(FiniteConsumer):
     """A consumer of committed records, for the functions of this module."""
 
     def __init__(self, *, expects_deletions: bool = False, **options: Any) -> None:

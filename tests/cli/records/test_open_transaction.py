@@ -19,10 +19,14 @@ def topic(request) -> str:
     return request.node.originalname[-60:]
 
 
-@pytest.fixture
-def producer(shared_broker, topic, monkeypatch):
-    """Offsets: 0 first, 1 aborted, 2 its marker, 3 second, 4 open, 5 last."""
+@pytest.fixture(autouse=True)
+def short_wait(monkeypatch):
     monkeypatch.setattr(finite_consumer, "TRANSACTION_WAIT_MS", 200)
+
+
+@pytest.fixture
+def producer(shared_broker, topic):
+    """Offsets: 0 first, 1 aborted, 2 its marker, 3 second, 4 open, 5 last."""
     shared_broker.create_topic(topic, 1)
     with sync.Producer(**shared_broker.client_options, transactional_id=topic) as producer:
         shared_broker.produce(topic, "first")
@@ -112,8 +116,9 @@ def test_dead_letters_count_only_when_they_are_committed(on_broker, shared_broke
     shop.fail([b"failed"])
     (letter,) = shared_broker.records(shop.dead)
     with open_transaction(shared_broker, shop.dead, b"pending", letter.headers):
-        status, out, _ = on_broker("dead-letters", name, shop.dead, "-o", "json")
-    assert (status, [json.loads(line)["offset"] for line in out.splitlines()]) == (0, [0])
+        status, out, err = on_broker("dead-letters", name, shop.dead, "-o", "json")
+    assert (status, [json.loads(line)["offset"] for line in out.splitlines()]) == (1, [0])
+    assert f"transaction {shop.dead!r} is still open" in err
 
 
 def test_jobs_are_listed_only_when_they_are_committed(on_broker, shared_broker):
@@ -121,6 +126,8 @@ def test_jobs_are_listed_only_when_they_are_committed(on_broker, shared_broker):
     shared_broker.create_topic(topic, 1)
     shared_broker.produce(topic, envelope("welcome", 1))
     with open_transaction(shared_broker, topic, envelope("pending", 2)):
-        for command in ("jobs", "show"):
-            status, out, _ = on_broker("queue", command, "beside", "-o", "json")
-            assert (status, "welcome" in out, "pending" in out) == (0, True, False)
+        status, out, _ = on_broker("queue", "show", "beside", "-o", "json")
+        assert (status, "welcome" in out, "pending" in out) == (0, True, False)
+        status, out, err = on_broker("queue", "jobs", "beside", "-o", "json")
+        assert (status, "welcome" in out, "pending" in out) == (1, True, False)
+        assert f"transaction {topic!r} is still open" in err
