@@ -33,7 +33,6 @@ def run() -> int:
                 "variable instead, such as KAFKA_LOG_DIRS=PATH for the data directory",
                 file=sys.stderr,
             )
-        if "=" not in each:  # With --option=value, earlier releases have started too.
             return WRONG_USAGE
     return start(Path(root), {**os.environ, **dict(each.split("=", 1) for each in variables)})
 

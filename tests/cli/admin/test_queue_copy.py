@@ -607,17 +607,14 @@ def test_a_destination_with_jobs_of_its_own_is_refused(old, new, was_copied, del
     assert_refused(old, new, "queue delete")
 
 
-def test_a_copy_that_an_earlier_version_has_begun_continues_with_a_warning(old, new, monkeypatch):
+def test_a_copy_of_only_the_job_topic_has_to_be_deleted_first(old, new, monkeypatch):
     old.task.enqueue("first")
-    with monkeypatch.context() as earlier_version:
-        earlier_version.setattr("minikafka.cli.copying.plan.is_task_name", lambda _: False)
+    with monkeypatch.context() as as_plain_topic:
+        as_plain_topic.setattr("minikafka.cli.copying.plan.is_task_name", lambda _: False)
         assert old.copy_to(new).status == 0
     old.task.enqueue("second")
     old.task.using(run_after=HOUR).enqueue("later")
-    continued = old.copy_to(new)
-    assert continued.status == 0
-    assert "queue delete" in continued.err
-    assert [state for state, *_ in new.jobs()] == ["waiting", "waiting"]
+    assert_refused(old, new, "queue delete")
     new.command("queue", "delete", new.name, "--yes")
     assert old.copy_to(new).status == 0
     assert new.jobs() == old.jobs()

@@ -161,19 +161,19 @@ def test_records_outlive_a_container_with_another_working_directory(root):
     }
     put_data(earlier := root / VOLUME / DEFAULT)
     for offset in range(2):
-        with Container([*START, root, "--data-dir=a"], root / "work", variables) as container:
+        with Container([*START, root], root / "work", variables) as container:
             container.wait_for("Kafka Server started")
             with Producer(bootstrap_servers=address) as producer:
                 assert producer.send("orders", b"one").result(DEADLINE_S).offset == offset
         assert (str(earlier) in container.log) == (offset == 0)
-        assert "--data-dir" in container.log
         shutil.rmtree(root / "work")
     assert (root / VOLUME / "minikafka-data/node-5/orders-0").is_dir()
 
 
 @pytest.mark.slow
-def test_an_option_of_serve_gets_one_line(root):
-    with Container([*START, root, "--data-dir", "/data"], root / WORK, {}) as container:
+@pytest.mark.parametrize("option", ["--data-dir /data", "--data-dir=/data"])
+def test_an_option_of_serve_gets_one_line(root, option):
+    with Container([*START, root, *option.split()], root / WORK, {}) as container:
         assert container.wait_until_exit() == 2
     [line] = container.log.splitlines()
     assert "KAFKA_LOG_DIRS" in line
