@@ -1,7 +1,7 @@
 """`minikafka tutorial`: write your own broker, chapter by chapter.
 
-copy    copies notebooks and demos into the reader's folder    tutorials/course_copy.py
-start   writes the broker of a chapter, finished or unsolved   tutorials/stages.py
+copy    copies notebooks and demos into the reader's folder    tutorials/support/course_copy.py
+start   writes the broker of a chapter, finished or unsolved   tutorials/support/stages.py
 check   tests a reader's broker against a chapter              tutorials/checks, tutorials/checker
 """
 
@@ -20,10 +20,10 @@ from ..hosting.system.terminal import shell_join
 from ..tutorials.checker.files import FILES
 from ..tutorials.checks.check import check as run_checks
 from ..tutorials.checks.missing import Missing
-from ..tutorials.course_copy import LANGUAGES, copy_course, missing_packages
-from ..tutorials.language import translated
-from ..tutorials.stages import CHAPTERS, RUNS_FROM, CannotEdit
-from ..tutorials.workshop import file_of, finished, prepare
+from ..tutorials.support.course_copy import LANGUAGES, copy_course, missing_packages
+from ..tutorials.support.language import translated
+from ..tutorials.support.stages import CHAPTERS, RUNS_FROM, CannotEdit
+from ..tutorials.support.workshop import file_of, finished, prepare
 from .failure import Failure
 
 CHAPTER: Final = click.IntRange(CHAPTERS[0], max(FILES))

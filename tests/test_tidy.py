@@ -479,7 +479,7 @@ def test_whatever_is_imported_is_required():
     installed |= dict.fromkeys(under("django_backend", "py"), runtime | for_django)
     installed |= dict.fromkeys(under("tasks/sqlalchemy", "py"), runtime | {"sqlalchemy"})
     installed[ROOT / "tasks/service/reloading.py"] = runtime | {"watchfiles"}
-    installed[ROOT / "tutorials/pictures.py"] = everything  # Only the notebooks use it.
+    installed[ROOT / "tutorials/support/pictures.py"] = everything  # Only the notebooks use it.
     installed[ROOT / "testing/pytest_plugin.py"] = runtime | {"pytest"}  # Only pytest loads it.
     none_of(
         f"{name(path)}:{line}: imports {module}, which pyproject.toml does not require"

@@ -6,9 +6,9 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from minikafka.tutorials import course_copy
 from minikafka.tutorials.checks import programs
-from minikafka.tutorials.stages import stage, unsolved
+from minikafka.tutorials.support import course_copy
+from minikafka.tutorials.support.stages import stage, unsolved
 
 from ..support.commands import Command
 from ..support.documents import LINK

@@ -3,9 +3,9 @@
 These pictures are files, so that a reader sees them before running a cell.
 """
 
-from minikafka.tutorials import pictures
-from minikafka.tutorials.course_copy import LANGUAGES
-from minikafka.tutorials.language import translated_svg
+from minikafka.tutorials.support import pictures
+from minikafka.tutorials.support.course_copy import LANGUAGES
+from minikafka.tutorials.support.language import translated_svg
 
 BROKEN_CONSUMER = [
     (0, 0, "renames a field"),

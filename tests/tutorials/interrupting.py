@@ -11,8 +11,8 @@ from typing import Any, Final
 from nbclient import NotebookClient
 from nbclient.exceptions import CellExecutionError
 
-from minikafka.tutorials.kernel import INTERRUPTED
-from minikafka.tutorials.language import translated
+from minikafka.tutorials.support.kernel import INTERRUPTED
+from minikafka.tutorials.support.language import translated
 
 FIRST_DELAY_S: Final = 0.3
 SET_UP: Final = ("set_up_kernel()", "a second run of this cell keeps")

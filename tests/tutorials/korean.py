@@ -17,7 +17,7 @@ from typing import Final
 
 import nbformat
 
-from minikafka.tutorials import language
+from minikafka.tutorials.support import language
 
 from .notebooks import SOURCES, TUTORIALS, Cell, Notebook, choose_korean, notebook_of
 

@@ -21,7 +21,7 @@ from minikafka.tutorials.checker.files import NAIVE, solved
 from minikafka.tutorials.checks import functions, programs
 from minikafka.tutorials.checks.check import check
 from minikafka.tutorials.checks.missing import Missing
-from minikafka.tutorials.stages import TASKS, functions_in, stage
+from minikafka.tutorials.support.stages import TASKS, functions_in, stage
 
 CHAPTERS = {**TASKS, **NAIVE}
 PATIENCE_S = 5.0

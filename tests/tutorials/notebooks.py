@@ -33,8 +33,8 @@ import nbformat
 from traitlets.config import Config
 
 from minikafka.testing.directories import new_directory
-from minikafka.tutorials.language import translated
-from minikafka.tutorials.workshop import file_of, finished
+from minikafka.tutorials.support.language import translated
+from minikafka.tutorials.support.workshop import file_of, finished
 
 Notebook = Any
 Cell = Any
@@ -55,7 +55,7 @@ RUN_FIRST: Final = "# Run this cell first: it sets up the chapter."
 RUN_FIRST_IN_KOREAN: Final = "# 이 셀을 먼저 실행하세요. 이 장에 필요한 것을 준비합니다."
 END_OF_IMPORTS: Final = " from None\n\n"
 USE_KOREAN: Final = (
-    'from minikafka.tutorials.workshop import use_language\n\nuse_language("ko")\n\n'
+    'from minikafka.tutorials.support.workshop import use_language\n\nuse_language("ko")\n\n'
 )
 WRONG_RESULT: Final = re.compile(
     r"(lost|duplicate[sd]|not delivered)'?: +[1-9]|(is gone|in order): +False"

@@ -5,11 +5,17 @@ import re
 from collections.abc import Iterator
 
 from minikafka.tutorials.checks.check import claims_before
-from minikafka.tutorials.language import SENTENCE_END
+from minikafka.tutorials.support.language import SENTENCE_END
 
 from .notebooks import TUTORIALS
 
-SPEAKERS = ("checker/*.py", "checks/*.py", "exercises/*.py", "kernel.py", "workshop.py")
+SPEAKERS = (
+    "checker/*.py",
+    "checks/*.py",
+    "exercises/*.py",
+    "support/kernel.py",
+    "support/workshop.py",
+)
 LABEL = re.compile(r"^(Not yet: |Hint: )|(?<=\.)\{\}$")
 SENTENCE = re.compile(r"(?!from )(?=.*[a-z]{2})(.* .*|Right)[.?]")
 

@@ -2,6 +2,7 @@
 
 import json
 from functools import cache
+from importlib import import_module
 from itertools import pairwise
 from pathlib import Path
 from urllib.parse import unquote
@@ -9,7 +10,7 @@ from urllib.parse import unquote
 import pytest
 from markdown_it import MarkdownIt
 
-from minikafka.tutorials.course_copy import LANGUAGES, copy_course
+from minikafka.tutorials.support.course_copy import LANGUAGES, copy_course
 
 pytestmark = pytest.mark.slow
 
@@ -56,3 +57,13 @@ def test_a_link_to_a_section_leads_to_the_cell_with_its_heading(tmp_path: Path):
     cells = json.loads(chapter.read_text(encoding="utf-8"))["cells"]
     (cell,) = (each for each in cells if "## 카프카가 빠른 이유" in each["source"])
     assert f"왜 빠른가요?]({chapter.name}#cell-id={cell['id']})" in cells[0]["source"]
+
+
+def test_the_imports_of_a_readers_earlier_copy_give_the_same_modules():
+    names = "classroom demo_command demo_orders group_members joining kernel operating pictures"
+    for name in (*names.split(), "quorum", "workshop"):
+        module = import_module(f"minikafka.tutorials.{name}")
+        assert module is import_module(f"minikafka.tutorials.support.{name}")
+        assert module.__spec__.name == module.__name__
+    with pytest.raises(ModuleNotFoundError):
+        import_module("workshop")

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.tutorials import directories
+from minikafka.tutorials.support import directories
 
 pytestmark = pytest.mark.slow
 
 PROGRAM = """
 import sys
-from minikafka.tutorials.directories import disk_directory
+from minikafka.tutorials.support.directories import disk_directory
 print(disk_directory(), flush=True)
 sys.stdin.read()
 """

@@ -8,15 +8,15 @@ import nbformat
 import pytest
 
 from minikafka.tutorials.checks.loops import fills_memory
-from minikafka.tutorials.kernel import INTERRUPTED
-from minikafka.tutorials.language import SVG_TEXT
+from minikafka.tutorials.support.kernel import INTERRUPTED
+from minikafka.tutorials.support.language import SVG_TEXT
 
 from .notebooks import unix_sockets
 
 pytestmark = pytest.mark.slow
 
 SET_UP = """
-from minikafka.tutorials.kernel import set_up_kernel
+from minikafka.tutorials.support.kernel import set_up_kernel
 set_up_kernel()
 
 import asyncio, signal, sys, threading, weakref
@@ -26,7 +26,7 @@ def stop():
 """
 WORKER = """
 from minikafka.tasks import Queue
-from minikafka.tutorials.classroom import Broker, run_worker
+from minikafka.tutorials.support.classroom import Broker, run_worker
 
 queue = Queue("jobs", bootstrap_servers=Broker().bootstrap_servers, partitions=1)
 queue.task(stop).enqueue()
@@ -73,7 +73,9 @@ def test_an_interrupted_cell_says_so_and_completes_its_import(tmp_path: Path):
 def test_a_cell_whose_loop_fills_the_memory_gets_a_hint(tmp_path: Path):
     loop = "found = []\nwhile len(found) < 60_000: found.append(b'x' * 10_000)"
     (tmp_path / "my_broker.py").write_text(loop)
-    source = SET_UP + "from minikafka.tutorials.workshop import load_my_broker\nload_my_broker()"
+    source = (
+        SET_UP + "from minikafka.tutorials.support.workshop import load_my_broker\nload_my_broker()"
+    )
     notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(source)])
     nbclient.NotebookClient(
         notebook, config=unix_sockets(), timeout=120, allow_errors=True, coalesce_streams=True
@@ -83,7 +85,9 @@ def test_a_cell_whose_loop_fills_the_memory_gets_a_hint(tmp_path: Path):
 
 def test_a_korean_notebook_has_its_labels_colours_and_a_sentence_at_the_end(tmp_path: Path):
     sources = [
-        SET_UP + "from minikafka.tutorials.workshop import *\nuse_language('ko'); begin_chapter(1)",
+        SET_UP
+        + "from minikafka.tutorials.support.workshop import *\n"
+        + "use_language('ko'); begin_chapter(1)",
         "import matplotlib.pyplot as plt\nplt.xlabel('offset 3');",
         "check('16.1', 70)",
         "check_chapter(1, must_pass='all')",

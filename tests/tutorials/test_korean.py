@@ -8,8 +8,13 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from minikafka.tutorials import workshop
-from minikafka.tutorials.language import SVG_TEXT, korean_sentences, translated, translated_svg
+from minikafka.tutorials.support import workshop
+from minikafka.tutorials.support.language import (
+    SVG_TEXT,
+    korean_sentences,
+    translated,
+    translated_svg,
+)
 
 from ..support.documents import LINK, leads_somewhere
 from . import korean, notebooks

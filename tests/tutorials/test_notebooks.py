@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from nbformat import read as read_notebook
 
-from minikafka.tutorials.stages import CHAPTERS as STAGES
-from minikafka.tutorials.stages import TASKS, stage, unsolved
+from minikafka.tutorials.support.stages import CHAPTERS as STAGES
+from minikafka.tutorials.support.stages import TASKS, stage, unsolved
 
 from ..support.documents import CODE_REFERENCE, LINK, is_code, leads_somewhere
 from . import notebooks

@@ -2,7 +2,7 @@
 
 import pytest
 
-from minikafka.tutorials.pictures import (
+from minikafka.tutorials.support.pictures import (
     PARTS,
     Bar,
     as_svg,

@@ -16,7 +16,7 @@ import pytest
 from minikafka.cli import main
 from minikafka.testing.ports import ReservedPorts
 from minikafka.tutorials import small_broker
-from minikafka.tutorials.stages import stage
+from minikafka.tutorials.support.stages import stage
 
 from ..compat.team import team
 from ..support.adapters.aiokafka_client import AiokafkaClient

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from minikafka.tutorials.checker import files
-from minikafka.tutorials.stages import (
+from minikafka.tutorials.support.stages import (
     CHAPTERS,
     NAIVE,
     TASKS,

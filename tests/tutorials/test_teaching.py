@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.tutorials.stages import stage, unsolved
+from minikafka.tutorials.support.stages import stage, unsolved
 
 from .notebooks import TUTORIALS
 

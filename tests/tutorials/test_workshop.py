@@ -5,8 +5,8 @@ from pathlib import Path
 import click
 import pytest
 
-from minikafka.tutorials.stages import stage, unsolved
-from minikafka.tutorials.workshop import MY_BROKER, Unsolved, check, check_chapter
+from minikafka.tutorials.support.stages import stage, unsolved
+from minikafka.tutorials.support.workshop import MY_BROKER, Unsolved, check, check_chapter
 
 pytestmark = pytest.mark.slow
 

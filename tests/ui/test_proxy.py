@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 from playwright.sync_api import expect
 
-from minikafka.tutorials import classroom
+from minikafka.tutorials.support import classroom
 
 from ..support.waiting import DEADLINE_MS
 from .browser import PROGRAM, browse

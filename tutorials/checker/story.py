@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from html import escape
 from typing import Any, Final, NamedTuple
 
-from ..language import translated
+from ..support.language import translated
 
 EPOCH_COLORS: Final = ("#666666", "#1f6fa8", "#237a23", "#a85a14", "#7d4fa8", "#a83262")
 TABLE: Final = "table-layout: fixed; width: 100%; max-width: 52em; border-collapse: collapse"

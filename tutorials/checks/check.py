@@ -10,8 +10,8 @@ from typing import Final
 
 from ..checker.files import FILES
 from ..checker.process import check_rules
-from ..directories import temporary_directory
-from ..stages import RUNS_FROM
+from ..support.directories import temporary_directory
+from ..support.stages import RUNS_FROM
 from . import functions, groups, one_broker, replication
 from .missing import claim
 from .programs import ReaderBroker

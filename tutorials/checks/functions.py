@@ -23,7 +23,7 @@ from ...hosting.system.processes import ChildProcess
 from ...protocol.batch import read_header, validate_batch
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record, build_batch, iterate
-from ..directories import temporary_directory
+from ..support.directories import temporary_directory
 from .disk import FLUSH_HINT, cut_power, note_flushes
 from .loops import run_with_limits
 from .missing import Missing, claim, expect

@@ -44,7 +44,7 @@ from ...protocol.errors import ErrorCode
 from ...protocol.header import RequestStart, encode_request, has_flexible_request_header
 from ...protocol.primitives import ProtocolError
 from ...protocol.schema import schema_of
-from ..stages import TASKS
+from ..support.stages import TASKS
 from .disk import cut_power
 from .fields import first_bad_field
 from .functions import POLL_S, kill, line_in_stack, start_child

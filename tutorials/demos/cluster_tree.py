@@ -15,7 +15,7 @@ from rich.tree import Tree
 
 from minikafka import Cluster, KafkaError, UnsupportedByCluster
 from minikafka.client.cluster import Broker, Replica
-from minikafka.tutorials.demo_command import BOOTSTRAP, run
+from minikafka.tutorials.support.demo_command import BOOTSTRAP, run
 
 REFRESH_S = 1.0
 TIMEOUT_MS = 5000

@@ -10,8 +10,8 @@ import asyncio
 from collections.abc import Callable
 
 from minikafka import Consumer
-from minikafka.tutorials.demo_command import BOOTSTRAP, run
-from minikafka.tutorials.demo_orders import TOPIC, create_topic, new_group, provide_orders
+from minikafka.tutorials.support.demo_command import BOOTSTRAP, run
+from minikafka.tutorials.support.demo_orders import TOPIC, create_topic, new_group, provide_orders
 
 
 class Member:

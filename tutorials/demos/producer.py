@@ -7,8 +7,8 @@ Usage:
 """
 
 from minikafka import Producer
-from minikafka.tutorials.demo_command import BOOTSTRAP, run
-from minikafka.tutorials.demo_orders import ORDERS, TOPIC, create_topic
+from minikafka.tutorials.support.demo_command import BOOTSTRAP, run
+from minikafka.tutorials.support.demo_orders import ORDERS, TOPIC, create_topic
 
 
 async def main() -> None:

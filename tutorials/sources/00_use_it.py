@@ -31,13 +31,18 @@ collection of records, such as `orders` in the picture.
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
-    from minikafka.tutorials.classroom import Broker, run_worker, wait_for_assignment
-    from minikafka.tutorials.pictures import show_hierarchy, show_keys, show_lag, show_members
-    from minikafka.tutorials.workshop import check
+    from minikafka.tutorials.support.classroom import Broker, run_worker, wait_for_assignment
+    from minikafka.tutorials.support.pictures import (
+        show_hierarchy,
+        show_keys,
+        show_lag,
+        show_members,
+    )
+    from minikafka.tutorials.support.workshop import check
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 

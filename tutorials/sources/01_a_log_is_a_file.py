@@ -17,15 +17,15 @@ You need to know Python, but not Kafka. If you have never used a broker, begin w
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import confluent_kafka
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, Broker
-    from minikafka.tutorials.workshop import (
+    from minikafka.tutorials.support.classroom import BLUE, GREEN, GREY, Broker
+    from minikafka.tutorials.support.workshop import (
         begin_chapter,
         check,
         check_chapter,

@@ -20,15 +20,15 @@ into several files, and how it deletes old records.
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import kafka
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, ORANGE, Broker
-    from minikafka.tutorials.workshop import (
+    from minikafka.tutorials.support.classroom import BLUE, GREEN, GREY, ORANGE, Broker
+    from minikafka.tutorials.support.workshop import (
         begin_chapter,
         check,
         check_chapter,

@@ -18,15 +18,15 @@ this is one reason why it is fast.
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import confluent_kafka
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, ORANGE, RED, Broker
-    from minikafka.tutorials.workshop import (
+    from minikafka.tutorials.support.classroom import BLUE, GREEN, GREY, ORANGE, RED, Broker
+    from minikafka.tutorials.support.workshop import (
         begin_chapter,
         check,
         check_chapter,

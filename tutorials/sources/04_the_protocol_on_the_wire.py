@@ -16,15 +16,15 @@ sends a request, and the broker sends a response. You first do this by hand, wit
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     from confluent_kafka.admin import AdminClient
 
-    from minikafka.tutorials.classroom import Broker
-    from minikafka.tutorials.pictures import show_sequence
-    from minikafka.tutorials.workshop import (
+    from minikafka.tutorials.support.classroom import Broker
+    from minikafka.tutorials.support.pictures import show_sequence
+    from minikafka.tutorials.support.workshop import (
         MyBroker,
         begin_chapter,
         check,

@@ -16,15 +16,15 @@ lost, and then the producer has to guess.
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import confluent_kafka
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import BLUE
-    from minikafka.tutorials.workshop import (
+    from minikafka.tutorials.support.classroom import BLUE
+    from minikafka.tutorials.support.workshop import (
         MyBroker,
         begin_chapter,
         check,

@@ -16,15 +16,15 @@ each consumer only remembers the offset at which it continues.
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import confluent_kafka
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, ORANGE, RED
-    from minikafka.tutorials.workshop import (
+    from minikafka.tutorials.support.classroom import BLUE, GREEN, GREY, ORANGE, RED
+    from minikafka.tutorials.support.workshop import (
         MyBroker,
         begin_chapter,
         check,

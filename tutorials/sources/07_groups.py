@@ -18,17 +18,17 @@ and to distribute the work among its members.
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import confluent_kafka
 
-    from minikafka.tutorials.classroom import Broker, live_picture
-    from minikafka.tutorials.group_members import GroupMembers
-    from minikafka.tutorials.joining import watch_join
-    from minikafka.tutorials.pictures import show_sequence, show_timelines
-    from minikafka.tutorials.workshop import (
+    from minikafka.tutorials.support.classroom import Broker, live_picture
+    from minikafka.tutorials.support.group_members import GroupMembers
+    from minikafka.tutorials.support.joining import watch_join
+    from minikafka.tutorials.support.pictures import show_sequence, show_timelines
+    from minikafka.tutorials.support.workshop import (
         MyBroker,
         begin_chapter,
         check,
@@ -371,7 +371,7 @@ over both partitions, and only the records of one partition keep their order.
 
 Now three consumers of confluent-kafka share the two partitions of `orders`. Each runs in a process
 of its own, so that we can kill one. They use a session timeout of 2 s. The code is in
-`tutorials/group_members.py::run_member`.
+`tutorials/support/group_members.py::run_member`.
 """
 
 # %%
@@ -458,7 +458,8 @@ protocol** (KIP-848).
 
 Compare them on the full broker. ann and ben read three partitions each, and cat joins. ben is
 busy: he needs 1 s to finish his work before he gives up a partition. Predict: how many partitions
-have to move, and does ann have to wait for ben? The code is in `tutorials/joining.py::watch_join`.
+have to move, and does ann have to wait for ben? The code is in
+`tutorials/support/joining.py::watch_join`.
 
 The cell runs the three experiments at the same time, with Python's `asyncio`. `watch_join` is
 defined with `async def`, so calling it only creates a *coroutine*: a call that can pause. `await`

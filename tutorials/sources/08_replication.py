@@ -18,14 +18,14 @@ Then you watch it lose records in three ways, and you prevent each of them as Ka
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import confluent_kafka
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import (
+    from minikafka.tutorials.support.classroom import (
         BLUE,
         GREEN,
         GREY,
@@ -34,8 +34,8 @@ try:
         BrokerCluster,
         live_picture,
     )
-    from minikafka.tutorials.pictures import show_epochs, show_sequence
-    from minikafka.tutorials.workshop import (
+    from minikafka.tutorials.support.pictures import show_epochs, show_sequence
+    from minikafka.tutorials.support.workshop import (
         MyBroker,
         begin_chapter,
         check,

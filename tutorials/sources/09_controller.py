@@ -29,16 +29,21 @@ in which they fail. Allow two to three hours. You do not need your broker of cha
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import GREEN, GREY, ORANGE
-    from minikafka.tutorials.pictures import show_sequence
-    from minikafka.tutorials.quorum import Quorum
-    from minikafka.tutorials.workshop import begin_chapter, check, check_chapter, use_solution
+    from minikafka.tutorials.support.classroom import GREEN, GREY, ORANGE
+    from minikafka.tutorials.support.pictures import show_sequence
+    from minikafka.tutorials.support.quorum import Quorum
+    from minikafka.tutorials.support.workshop import (
+        begin_chapter,
+        check,
+        check_chapter,
+        use_solution,
+    )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 
@@ -374,9 +379,9 @@ bad connection can depose a working leader again and again.
 
 Now add time. The class `broker/raft/raft.py::Raft` also decides when a voter has waited too long.
 Like your functions, it uses no clock, no network and no disk. It receives events and the time, and
-returns what to do. So a notebook can simulate three voters. `tutorials/quorum.py::Quorum` delivers
-the messages between them, each in 5 ms. Its `step` advances the time to the next event, and
-`run_until` prints each change of a voter's state.
+returns what to do. So a notebook can simulate three voters.
+`tutorials/support/quorum.py::Quorum` delivers the messages between them, each in 5 ms. Its `step`
+advances the time to the next event, and `run_until` prints each change of a voter's state.
 
 Now the voters elect a leader. It makes a decision, and then it fails:
 """

@@ -18,14 +18,16 @@ of the mistakes that it finds. Allow two hours.
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import confluent_kafka
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import (
+    from minikafka.tutorials.labs.cluster_picture import cluster_figure
+    from minikafka.tutorials.labs.cluster_view import look
+    from minikafka.tutorials.support.classroom import (
         BLUE,
         GREEN,
         GREY,
@@ -34,9 +36,12 @@ try:
         BrokerCluster,
         live_picture,
     )
-    from minikafka.tutorials.labs.cluster_picture import cluster_figure
-    from minikafka.tutorials.labs.cluster_view import look
-    from minikafka.tutorials.workshop import begin_chapter, check, check_chapter, use_solution
+    from minikafka.tutorials.support.workshop import (
+        begin_chapter,
+        check,
+        check_chapter,
+        use_solution,
+    )
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 

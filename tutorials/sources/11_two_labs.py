@@ -21,14 +21,14 @@ records done twice after a crash?
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import matplotlib.pyplot as plt
 
-    from minikafka.tutorials.classroom import BLUE, GREY, Broker
-    from minikafka.tutorials.workshop import check, disk_directory
+    from minikafka.tutorials.support.classroom import BLUE, GREY, Broker
+    from minikafka.tutorials.support.workshop import check, disk_directory
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 

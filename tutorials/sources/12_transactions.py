@@ -17,16 +17,16 @@ at what is left in the log, and see how a transaction repairs it.
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import confluent_kafka
     import sqlalchemy
 
-    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, RED, Broker, run_worker
-    from minikafka.tutorials.pictures import show_offsets, show_sequence
-    from minikafka.tutorials.workshop import check, disk_directory
+    from minikafka.tutorials.support.classroom import BLUE, GREEN, GREY, RED, Broker, run_worker
+    from minikafka.tutorials.support.pictures import show_offsets, show_sequence
+    from minikafka.tutorials.support.workshop import check, disk_directory
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 

@@ -17,18 +17,18 @@ this chapter you try it with two kinds of group, and find out what the faster on
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
-    from minikafka.tutorials.classroom import BLUE, GREEN, GREY, RED, Broker
-    from minikafka.tutorials.pictures import (
+    from minikafka.tutorials.support.classroom import BLUE, GREEN, GREY, RED, Broker
+    from minikafka.tutorials.support.pictures import (
         Bar,
         show_offsets,
         show_timelines,
         show_window,
     )
-    from minikafka.tutorials.workshop import check
+    from minikafka.tutorials.support.workshop import check
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 

@@ -19,16 +19,16 @@ You need replication (chapter 8) and failover (chapter 10).
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import matplotlib.pyplot as plt
     import prometheus_client
 
-    from minikafka.tutorials.classroom import BLUE, ORANGE, BrokerCluster
-    from minikafka.tutorials.operating import Load, metric, recover, run_command, wait_until
-    from minikafka.tutorials.workshop import check
+    from minikafka.tutorials.support.classroom import BLUE, ORANGE, BrokerCluster
+    from minikafka.tutorials.support.operating import Load, metric, recover, run_command, wait_until
+    from minikafka.tutorials.support.workshop import check
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 

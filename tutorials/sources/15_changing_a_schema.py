@@ -18,7 +18,7 @@ a Schema Registry prevent it.
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
@@ -26,9 +26,9 @@ try:
     from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
     from confluent_kafka.serialization import MessageField, SerializationContext
 
-    from minikafka.tutorials.classroom import Broker
-    from minikafka.tutorials.pictures import show_sequence
-    from minikafka.tutorials.workshop import check
+    from minikafka.tutorials.support.classroom import Broker
+    from minikafka.tutorials.support.pictures import show_sequence
+    from minikafka.tutorials.support.workshop import check
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 

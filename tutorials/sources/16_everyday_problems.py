@@ -25,16 +25,16 @@ or go straight to your question:
 # %%
 # Run this cell first: it sets up the chapter.
 try:
-    from minikafka.tutorials.kernel import set_up_kernel
+    from minikafka.tutorials.support.kernel import set_up_kernel
 
     set_up_kernel()
 
     import confluent_kafka
 
-    from minikafka.tutorials.classroom import Broker, BrokerCluster
-    from minikafka.tutorials.operating import wait_until
-    from minikafka.tutorials.pictures import show_backlogs
-    from minikafka.tutorials.workshop import check, disk_directory
+    from minikafka.tutorials.support.classroom import Broker, BrokerCluster
+    from minikafka.tutorials.support.operating import wait_until
+    from minikafka.tutorials.support.pictures import show_backlogs
+    from minikafka.tutorials.support.workshop import check, disk_directory
 except ImportError as error:
     raise SystemExit(f"{error}. In the checkout, run: pip install '.[notebooks]'") from None
 

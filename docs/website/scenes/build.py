@@ -59,7 +59,7 @@ CHECKER: Final = (
     "tutorials/**/__init__.py",
     "tutorials/checker/*.py",
     "tutorials/checks/missing.py",
-    "tutorials/language.py",
+    "tutorials/support/language.py",
     "tutorials/ko/sentences.txt",
     "docs/website/**/__init__.py",
     "docs/website/scenes/exercise.py",

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from ....tutorials.checker.search import search
 from ....tutorials.checker.story import EPOCH_COLORS, Story
-from ....tutorials.language import translated
+from ....tutorials.support.language import translated
 
 
 def check(chapter: int, source: str, last_failure: str, language: str) -> Iterator[str]:

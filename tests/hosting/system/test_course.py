@@ -9,19 +9,20 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.tutorials import small_broker, workshop
+from minikafka.tutorials import small_broker
 from minikafka.tutorials.checks import functions, loops, programs
 from minikafka.tutorials.checks.check import check
 from minikafka.tutorials.checks.missing import Missing
 from minikafka.tutorials.labs.load_levelling import Plan, Run
-from minikafka.tutorials.stages import stage
+from minikafka.tutorials.support import workshop
+from minikafka.tutorials.support.stages import stage
 
 from ...support.console import Console
 from ...support.waiting import DEADLINE_S
 
 GREEDY_ANSWER = """\
 import time
-from minikafka.tutorials.workshop import check
+from minikafka.tutorials.support.workshop import check
 def split_frames(data):
     messages = [b"x" * 1_000_000 for _ in range(150)]; time.sleep(60)
 check("4.1", split_frames)

@@ -8,8 +8,13 @@ import pytest
 from minikafka.tutorials.checker import process
 from minikafka.tutorials.checker.files import FILES, NAIVE, naive, solved
 from minikafka.tutorials.checks.missing import Missing
-from minikafka.tutorials.stages import TASKS, stage
-from minikafka.tutorials.workshop import MY_BROKER, begin_chapter, check_chapter, use_solution
+from minikafka.tutorials.support.stages import TASKS, stage
+from minikafka.tutorials.support.workshop import (
+    MY_BROKER,
+    begin_chapter,
+    check_chapter,
+    use_solution,
+)
 
 
 @pytest.fixture(autouse=True)

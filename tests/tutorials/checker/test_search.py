@@ -7,7 +7,7 @@ import pytest
 from minikafka.tutorials.checker.files import NAIVE, naive, solved
 from minikafka.tutorials.checker.search import WORLDS, search
 from minikafka.tutorials.checker.story import Story, as_html, as_text
-from minikafka.tutorials.stages import with_function_of
+from minikafka.tutorials.support.stages import with_function_of
 
 from ...support import effort
 from .answers import CORRECT, MISTAKES, mistaken

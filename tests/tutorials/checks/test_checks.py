@@ -18,8 +18,15 @@ import pytest
 from minikafka.tutorials.checks import functions, programs
 from minikafka.tutorials.checks.check import PROGRAM_CHECKS, check
 from minikafka.tutorials.checks.missing import Missing
-from minikafka.tutorials.stages import CHAPTERS, RUNS_FROM, TASKS, stage, unsolved, with_solution
-from minikafka.tutorials.workshop import (
+from minikafka.tutorials.support.stages import (
+    CHAPTERS,
+    RUNS_FROM,
+    TASKS,
+    stage,
+    unsolved,
+    with_solution,
+)
+from minikafka.tutorials.support.workshop import (
     begin_chapter,
     disk_directory,
     finish_chapter,

@@ -15,7 +15,7 @@ from minikafka.tutorials.checks.check import check
 from minikafka.tutorials.checks.functions import import_file
 from minikafka.tutorials.checks.loops import EndlessLoop, fills_memory
 from minikafka.tutorials.checks.missing import Missing, has_elements
-from minikafka.tutorials.stages import stage
+from minikafka.tutorials.support.stages import stage
 
 REPEATS = "for _ in range(10_000): yield 0, b''"
 COLLECTS = "while len(found) < 60_000: found.append(b'x' * 10_000)"

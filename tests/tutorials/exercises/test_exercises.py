@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from minikafka.tutorials.workshop import check
+from minikafka.tutorials.support.workshop import check
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from minikafka.tutorials import workshop
-from minikafka.tutorials.workshop import check
+from minikafka.tutorials.support import workshop
+from minikafka.tutorials.support.workshop import check
 
 from .. import notebooks
 

@@ -5,10 +5,10 @@ import contextlib
 import secrets
 from typing import Final
 
-from ..client.admin import AdminClient, NewTopic
-from ..client.cluster import Cluster
-from ..client.producer import Producer
-from ..protocol.errors import InvalidPartitions, TopicAlreadyExists
+from ...client.admin import AdminClient, NewTopic
+from ...client.cluster import Cluster
+from ...client.producer import Producer
+from ...protocol.errors import InvalidPartitions, TopicAlreadyExists
 from .demo_command import BOOTSTRAP
 
 TOPIC: Final = "demo-orders"

@@ -6,10 +6,10 @@ import os
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from ..client.admin import AdminClient
-from ..client.errors import CannotConnect, KafkaError
-from ..hosting.system.sockets import new_loop
-from ..hosting.system.terminal import prepare_streams
+from ...client.admin import AdminClient
+from ...client.errors import CannotConnect, KafkaError
+from ...hosting.system.sockets import new_loop
+from ...hosting.system.terminal import prepare_streams
 
 BOOTSTRAP: Final = os.environ.get("MINIKAFKA_BOOTSTRAP", "localhost:9092")
 

@@ -41,7 +41,7 @@ def translated_svg(svg: str, language: str) -> str:
 @cache
 def korean_sentences(file: str = SENTENCES) -> dict[str, str]:
     """Return the Korean form of each English sentence or phrase."""
-    text = (files(__name__.rpartition(".")[0]) / file).read_text(encoding="utf-8")
+    text = (files(__name__.rsplit(".", 2)[0]) / file).read_text(encoding="utf-8")
     lines = [line for line in text.splitlines() if line]
     return dict(zip(lines[::2], lines[1::2], strict=True))
 

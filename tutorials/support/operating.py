@@ -21,8 +21,8 @@ from itertools import count
 from pathlib import Path
 from typing import Final, NamedTuple, Self
 
-from ..sync import Producer
-from ..testing.cluster import Cluster
+from ...sync import Producer
+from ...testing.cluster import Cluster
 
 PAUSE_S: Final = 0.02
 """Between two records of a load."""

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any, Final, Self
 
-from ..hosting.system.processes import ChildProcess, on_end_of_input
+from ...hosting.system.processes import ChildProcess, on_end_of_input
 from .classroom import BLUE, GREEN, GREY, ORANGE, RED
 
 SESSION_TIMEOUT_MS: Final = 2000

@@ -14,8 +14,8 @@ from collections.abc import Callable
 from concurrent.futures import Future, wait
 from typing import Final
 
-from ..hosting.system.measurements import resident_bytes
-from .checks import loops
+from ...hosting.system.measurements import resident_bytes
+from ..checks import loops
 
 POLL_S: Final = 0.05
 """Windows delivers an interrupt only between two waits."""

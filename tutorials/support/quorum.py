@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, Final, cast
 
-from ..broker.raft.messages import (
+from ...broker.raft.messages import (
     Append,
     Effect,
     ProposalResult,
@@ -17,8 +17,8 @@ from ..broker.raft.messages import (
     SendResponse,
     Vote,
 )
-from ..broker.raft.raft import Raft, State
-from ..broker.raft.raft_log import RaftLog
+from ...broker.raft.raft import Raft, State
+from ...broker.raft.raft_log import RaftLog
 
 MESSAGE_MS: Final = 5
 

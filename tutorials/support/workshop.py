@@ -27,18 +27,17 @@ from itertools import chain, count
 from pathlib import Path
 from typing import Any, Final, Literal, cast
 
-from .checker.files import FILES, NAIVE, naive, solved
-from .checker.process import BrokenRule
-from .checker.story import as_html
-from .checks.check import check as run_checks
-from .checks.check import claims_before
-from .checks.functions import import_file
-from .checks.loops import fills_memory
-from .checks.missing import Missing
-from .checks.programs import ReaderBroker
+from ..checker.files import FILES, NAIVE, naive, solved
+from ..checker.process import BrokenRule
+from ..checker.story import as_html
+from ..checks.check import check as run_checks
+from ..checks.check import claims_before
+from ..checks.functions import import_file
+from ..checks.loops import fills_memory
+from ..checks.missing import Missing
+from ..checks.programs import ReaderBroker
 from .course_copy import LANGUAGES
 from .directories import disk_directory
-from .exercises.replaced import REPLACED
 from .language import translated, translated_html
 from .stages import (
     CHAPTERS,
@@ -242,11 +241,10 @@ def check(exercise: str, answer: Any) -> None:
         say(_colored("Not yet: replace the dots with your answer.", "red"))
         return
     chapter, _, number = exercise.partition(".")
-    tests = importlib.import_module(f"{__package__}.exercises.chapter_{chapter.zfill(2)}")
+    tests = importlib.import_module(f"..exercises.chapter_{chapter.zfill(2)}", __package__)
     is_function = callable(cast(object, answer))
     try:
-        is_replaced = is_function and exercise in REPLACED
-        test: Any = REPLACED[exercise] if is_replaced else getattr(tests, f"exercise_{number}")
+        test: Any = getattr(tests, f"exercise_{number}")
         if is_function:
             call_within(EXERCISE_LIMIT_S, partial(test, answer))
         else:

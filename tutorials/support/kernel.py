@@ -17,7 +17,7 @@ from itertools import pairwise
 from types import FrameType
 from typing import Final
 
-from .checks.loops import EndlessLoop
+from ..checks.loops import EndlessLoop
 from .directories import course_directory
 from .language import translated_svg
 from .workshop import Unsolved, current_language, say

@@ -12,7 +12,7 @@ import uuid
 from contextlib import AsyncExitStack
 from typing import Any, Final
 
-from .. import AdminClient, Consumer, NewTopic, RebalanceListener, TopicPartition
+from ... import AdminClient, Consumer, NewTopic, RebalanceListener, TopicPartition
 from .classroom import BLUE, GREEN, ORANGE
 from .pictures import MARGIN_S, Bar
 

@@ -12,7 +12,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from ..testing.directories import locked_directory
+from ...testing.directories import locked_directory
 
 PREFIX: Final = "minikafka-course-"
 DISK: Final = "/var/tmp"

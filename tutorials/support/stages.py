@@ -16,7 +16,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
-FINISHED: Final = Path(__file__).with_name("small_broker.py")
+FINISHED: Final = Path(__file__).parent.with_name("small_broker.py")
 CHAPTERS: Final = range(1, 9)
 RUNS_FROM: Final = 4
 """The first chapter whose file is a program; before it, the file is imported."""

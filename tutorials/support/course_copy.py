@@ -17,10 +17,10 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from ..hosting.installation import is_installed
-from ..registry.formats.parsing import PACKAGES as REGISTRY_PACKAGES
+from ...hosting.installation import is_installed
+from ...registry.formats.parsing import PACKAGES as REGISTRY_PACKAGES
 
-COURSE: Final = Path(os.path.abspath(__file__)).parent
+COURSE: Final = Path(os.path.abspath(__file__)).parent.parent
 LANGUAGES: Final = {"en": COURSE, "ko": COURSE / "ko"}
 DEMOS: Final = COURSE / "demos"
 MANUAL: Final = COURSE.parent / "docs"

@@ -25,16 +25,16 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from ..client.work.runners import Threads
-from ..hosting.layout import HOST
-from ..hosting.side_server import CannotServe
-from ..sync import Consumer
-from ..tasks import Queue, QueueWorker
-from ..testing.broker import Broker as BrokerProcess
-from ..testing.cluster import Cluster
-from ..ui.guard import URL_VARIABLE
-from ..ui.listener import Listener
-from ..ui.process import UiProcess
+from ...client.work.runners import Threads
+from ...hosting.layout import HOST
+from ...hosting.side_server import CannotServe
+from ...sync import Consumer
+from ...tasks import Queue, QueueWorker
+from ...testing.broker import Broker as BrokerProcess
+from ...testing.cluster import Cluster
+from ...ui.guard import URL_VARIABLE
+from ...ui.listener import Listener
+from ...ui.process import UiProcess
 from .directories import disk_directory
 
 BLUE: Final = "#1f77b4"
