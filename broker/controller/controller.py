@@ -705,7 +705,7 @@ class Controller:
         self.committed_offset = changes[-1][0] + 1
         # Creating a thousand partitions takes a while. Other tasks run in between and see the whole
         # change; requests for partitions that are not open yet get NOT_LEADER_OR_FOLLOWER.
-        # Deletions are prepared together, because each preparation of one visits all partitions.
+        # Deletions are prepared together, because each preparation of one visits all groups.
         is_deletion = all(isinstance(change, TopicDeleted) for _, change in changes)
         size = len(changes) if is_deletion else PREPARE_BATCH_SIZE
         for first in range(0, len(changes), size):

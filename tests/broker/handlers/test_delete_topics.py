@@ -1,6 +1,7 @@
 """DeleteTopics: by name and by id; the data is removed, and waiting requests get a response."""
 
 from pathlib import Path
+from unittest.mock import Mock, call
 
 import pytest
 
@@ -49,7 +50,7 @@ async def test_a_topic_is_deleted_by_name_with_its_data(
     await until(lambda: not list((tmp_path / "node").glob("orders*")))
 
 
-async def test_the_topics_of_a_request_share_one_scan_of_the_partitions(
+async def test_the_topics_of_a_request_are_deleted_together(
     node: ServedNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     names = [f"topic-{number}" for number in range(40)]
@@ -63,6 +64,21 @@ async def test_the_topics_of_a_request_share_one_scan_of_the_partitions(
     assert answers[20].error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     assert [len(each) for each in batches] == [40]
     assert list(parts_of(node.node).replicas.partitions) == [("kept", 0)]
+
+
+async def test_a_deletion_visits_no_other_partition_and_writes_no_checkpoint(
+    node: ServedNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("orders", "kept"):
+        await node.create(name)
+    parts = parts_of(node.node)
+    await parts.checkpointer.stop()
+    await parts.checkpointer.save()
+    is_placed_here = Mock(wraps=parts.replica_host._is_placed_here)
+    monkeypatch.setattr(parts.replica_host, "_is_placed_here", is_placed_here)
+    await deleted(node, "orders")
+    assert is_placed_here.mock_calls == [call(("orders", 0))]
+    assert parts.store.checkpoints.is_forgotten(("orders", 0))
 
 
 async def test_the_topic_for_groups_cannot_be_deleted(node: ServedNode) -> None:

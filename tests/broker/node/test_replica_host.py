@@ -129,9 +129,30 @@ async def test_the_topic_of_a_damaged_partition_can_be_deleted_and_created_again
         answer = await node.call(request, 5)
         assert answer.responses[0].error_code == ErrorCode.NONE
         assert not directory.exists()
-        assert not any(name.startswith("orders") for name in saved_offsets(data_dir))
         await node.create("orders")
+        assert not any(name.startswith("orders") for name in saved_offsets(data_dir))
         assert (await node.produce("orders", batch_of())).base_offset == 0
+
+
+async def test_a_topic_that_a_crash_left_without_directories_ignores_an_old_checkpoint(tmp_path):
+    data_dir = tmp_path / "node"
+    async with serving(data_dir) as node:
+        parts = parts_of(node.node)
+        await parts.checkpointer.stop()
+        await node.create("orders")
+        await node.produce("orders", batch_of())
+        await parts.checkpointer.save()
+        await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 5)
+        prepare, copies = parts.controller.prepare, []
+        parts.controller.prepare = lambda each: (
+            copies.append(as_after_kill(data_dir)) or prepare(each)
+        )
+        await node.create("orders")
+        parts.controller.prepare = prepare
+    assert any(name.startswith("orders") for name in saved_offsets(copies[0]))
+    async with serving(copies[0]) as node:
+        appended = await node.produce("orders", batch_of())
+        assert (appended.error_code, appended.base_offset) == (ErrorCode.NONE, 0)
 
 
 @pytest.mark.parametrize(

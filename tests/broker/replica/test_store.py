@@ -357,17 +357,56 @@ def test_the_longest_names_can_be_set_aside_and_deleted(tmp_path: Path) -> None:
     assert list(tmp_path.glob("x*")) == [stray]
 
 
-def test_a_deleted_partition_is_removed_from_the_checkpoint(tmp_path: Path) -> None:
-    store = store_of(tmp_path)
+def delete_orders(store: PartitionStore, *, has_manifest: bool = True) -> None:
+    """Delete a partition whose record is in the checkpoints."""
     partition = lead(store.open(ORDERS, CONFIG))
     send(partition, 0)
     checkpoint(store, partition)
+    if not has_manifest:
+        store.checkpoints.remove_manifest()
     store.delete([partition.log_name])
     asyncio.run(store.forget([partition.log_name]))
-    assert not (tmp_path / "orders-0").exists()
-    saved = (tmp_path / checkpoints.RECOVERY_POINT).read_bytes()
-    assert checkpoints.decode_offsets(saved) == {}
-    assert store.open(replace(ORDERS, topic_id=b"\x02" * 16), CONFIG).log.log_end_offset == 0
+    assert not Path(store.directory(ORDERS.log_name)).exists()
+
+
+def recovery_points(data_dir: Path) -> dict[tuple[str, int], int]:
+    return checkpoints.decode_offsets((data_dir / checkpoints.RECOVERY_POINT).read_bytes())
+
+
+def test_a_deleted_topic_leaves_the_checkpoints_with_their_next_write(tmp_path: Path) -> None:
+    store = store_of(tmp_path)
+    delete_orders(store)
+    assert recovery_points(tmp_path) == {("orders", 0): 1}
+    store.checkpoints.update({})
+    assert recovery_points(tmp_path) == {}
+
+
+@pytest.mark.parametrize("has_moved", [True, False], ids=["moved away", "no manifest"])
+def test_a_row_that_no_topic_id_marks_as_outdated_is_removed_at_once(tmp_path, has_moved) -> None:
+    store = store_of(tmp_path)
+    store._topic_names = {ORDERS.topic_id: "orders"} if has_moved else {}
+    delete_orders(store, has_manifest=has_moved)
+    assert recovery_points(tmp_path) == {}
+
+
+@pytest.mark.parametrize("is_prepared", [False, True])
+@pytest.mark.parametrize(
+    ("topic_id", "has_crashed"),
+    [(b"\x02" * 16, False), (b"\x02" * 16, True), (ORDERS.topic_id, False)],
+    ids=["new id", "new id after a crash", "restored by the test kit"],
+)
+def test_a_new_topic_does_not_inherit_the_checkpoint_of_a_deleted_one(
+    tmp_path: Path, topic_id: bytes, has_crashed: bool, is_prepared: bool
+) -> None:
+    store, new = store_of(tmp_path), replace(ORDERS, topic_id=topic_id)
+    delete_orders(store)
+    if has_crashed:
+        store = store_of(tmp_path)
+    if is_prepared:
+        asyncio.run(store.make_directories([new]))
+        assert recovery_points(tmp_path) == {}
+    assert store.open(new, CONFIG).log.log_end_offset == 0
+    assert recovery_points(tmp_path) == {}
 
 
 def test_an_interrupted_deletion_is_finished_at_the_start(tmp_path: Path) -> None:
