@@ -24,7 +24,7 @@ class TopicEnds(NamedTuple):
     topic_id: str
     offsets: Mapping[int, int]
     leader_epochs: Mapping[int, int] = MappingProxyType({})
-    """The epochs in which the offsets were listed; not in checkpoints before version 0.7.0."""
+    """The epochs in which the offsets were listed; a stored checkpoint may have none."""
 
     def since(self, earlier: "TopicEnds") -> dict[int, range]:
         """Return, by partition, the offsets that were added since the `earlier` end offsets."""

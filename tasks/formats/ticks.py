@@ -18,8 +18,8 @@ FORGET_MS: Final = 7 * 24 * 3600 * 1000
 SWITCHED_OFF: Final = ", switched off"
 """The suffix of the stored `timing` of a schedule that the running workers do not have.
 
-Workers of 0.5.0 would drop a new field. They keep this suffix, and take it for a changed timing, so
-they do not catch up on missed jobs.
+If the schedule returns, its timing differs from the stored one, so it does not catch up on missed
+jobs.
 """
 
 

@@ -82,7 +82,7 @@ class ChannelRewrite:
             letters = (await see_topic(network, owned_by(self._topic).letters)).epochs
             return found | await self._scan(ids, letters)
         except KafkaError as error:
-            # Workers of earlier releases needed no permission to read the dead letters.
+            # The stored ACLs of a worker may not let it read the dead letters.
             if error.code is not ErrorCode.UNKNOWN_TOPIC_OR_PARTITION and error.code not in DENIED:
                 raise
             return found

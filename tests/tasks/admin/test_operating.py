@@ -56,7 +56,7 @@ def mail(servers, admin):
 
 async def test_a_pause_holds_jobs_and_a_cancelled_one_never_runs(mail, admin):
     async with working(mail.queue) as worker:
-        await operating.pause(admin, await mail.state(workers=1, old_workers=()), now_ms(), None)
+        await operating.pause(admin, await mail.state(workers=1), now_ms(), None)
         await until(lambda: "operator" in worker.pause_causes)
         worker.resume()  # A program cannot end an operator's pause.
         ann, bob = [await mail.task.aenqueue(each) for each in ("ann", "bob")]
@@ -181,11 +181,6 @@ async def test_a_pause_that_is_the_only_instruction_outlasts_a_rewrite(mail, adm
         await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
     assert (await mail.state()).is_paused
     assert not scan.called, "only cancellations are a reason to read all jobs"
-
-
-async def test_a_worker_without_the_mark_counts_as_old(mail):
-    async with mail.worker(print, share=True):
-        assert len((await mail.state(workers=1)).old_workers) == 1
 
 
 @pytest.mark.parametrize("job_id", ["", "x" * 1001, None, 7])

@@ -1,4 +1,4 @@
-"""Whole programs with an outbox: the command, workers of 0.5.0, and the guides on each database."""
+"""Whole programs with an outbox: the command, and the guides on each database."""
 
 import os
 import re
@@ -15,7 +15,6 @@ from sqlalchemy.orm import Session
 from ...support.applications import INVOICES, write_the_guide
 from ...support.effort import variants
 from ...support.programs import Programs
-from ...support.releases import unpack
 from ...support.tasks_guide import PROGRAMS
 from ...support.waiting import DEADLINE_S
 from .applications import django_settings, with_cases
@@ -92,32 +91,6 @@ def test_the_forked_child_of_a_task_enqueues_beside_the_relay(app, programs):
         app.leave(-number), app.commit_events(number)
         service.until(lambda number=number: number in ran(service) and not app.rows())
     assert "cannot" not in service.log.read_text()
-
-
-@pytest.mark.long
-@with_cases("session-sqlite", f"session-{PSYCOPG}")
-def test_workers_of_0_5_0_beside_new_ones_lose_no_job_or_event(
-    app, programs, shared_broker, tmp_path
-):
-    old, new = programs(PYTHONPATH=str(unpack("0.5.0", tmp_path / "release"))), programs()
-
-    def order(start: int, end: int) -> None:
-        for number in range(start, end):
-            with app.dying_after_commit(), app.transaction():
-                app.enqueue(number), app.publish(number)
-        old.until(lambda: ran(old) == set(range(end)))
-
-    old.start("minikafka worker app:mail")
-    order(0, 50)
-    old.until(lambda: len(app.rows()) == 50)
-    worker = new.start("minikafka worker app:mail")
-    new.until(lambda: not app.rows())
-    order(50, 200)
-    worker.kill()
-    order(200, 250)
-    new.start("minikafka worker app:mail")
-    new.until(lambda: not app.rows())
-    assert [*{int(each.value): 0 for each in shared_broker.records(app.topic)}] == [*range(250)]
 
 
 def passes(directory, *arguments: str, **variables: str) -> bool:

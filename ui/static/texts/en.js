@@ -238,9 +238,6 @@ export default {
   queueIsIncompleteCopy: (name) => `queue ${name} is an incomplete copy: if you resume it, some jobs may run twice`,
   queueIsPaused: (name, until) => `queue ${name} is paused until ${until ?? "it is resumed"}`,
   queueHasOutage: (name, workers) => `a task has paused ${count(workers, "worker")} of queue ${name}`,
-  queueHasOldWorkers: (name, workers) => (
-    `queue ${name} has ${count(workers, "worker")} of version 0.5.0 or older; such workers ignore pauses, cancellations and the button “Retry job”`
-  ),
   findJobs: "Find jobs",
   jobSearchText: "Argument, error or id",
   jobId: "Id",

@@ -233,9 +233,6 @@ export default {
   queueIsIncompleteCopy: (name) => `${name} 큐는 복사가 끝나지 않았습니다. 재개하면 일부 작업이 두 번 실행될 수 있습니다`,
   queueIsPaused: (name, until) => `${name} 큐는 ${until ?? "재개할 때"}까지 일시 정지 상태입니다`,
   queueHasOutage: (name, workers) => `태스크가 ${name} 큐의 워커 ${format(workers)}개를 일시 정지했습니다`,
-  queueHasOldWorkers: (name, workers) => (
-    `${name} 큐에 버전이 0.5.0 이하인 워커가 ${format(workers)}개 있습니다. 이런 워커는 일시 정지, 취소, “작업 재시도” 버튼을 무시합니다`
-  ),
   findJobs: "작업 찾기",
   jobSearchText: "인수, 오류 또는 ID",
   jobId: "ID",

@@ -17,7 +17,6 @@ export function queueWarnings(queue) {
   return [
     queue.is_paused && t("queueIsPaused", queue.name, queue.paused_until_ms && second(queue.paused_until_ms)),
     queue.is_incomplete_copy && t("queueIsIncompleteCopy", queue.name),
-    queue.is_paused && oldWorkers(queue),
     ...queue.outages.map((each) => `${t("queueHasOutage", queue.name, each.workers)}: ${each.reason}`),
     queue.needs_worker && t(queue.is_task_queue ? "queueNeedsWorker" : "groupHasNoMember", queue.name),
     ...queue.failing.map(({ task, error, jobs }) => t("queueHasFailingJobs", queue.name, jobs, task) + (error && `: ${error}`)),
@@ -198,17 +197,14 @@ export class QueueView {
 
   async #pause() {
     const options = [["", t("untilResumed")], ...PAUSE_MINUTES.map((each) => [`${each}m`, duration(each * 60_000)])];
-    const lines = [t("pauseQuestion", this.#queue.name), oldWorkers(this.#queue)].filter(Boolean);
-    const answer = await ask(lines.join("\n"), t("pauseQueue"), [{ name: "for", label: t("pauseLength"), options }]);
+    const question = t("pauseQuestion", this.#queue.name);
+    const answer = await ask(question, t("pauseQueue"), [{ name: "for", label: t("pauseLength"), options }]);
     if (answer) await this.#change("pause", answer.for ? answer : {});
   }
 
   async #changeJob(verb, job) {
-    const lines = [
-      verb === "cancel" && t("cancelQuestion", job.task, job.job_id),
-      job.state !== "dead" && oldWorkers(this.#queue),
-    ].filter(Boolean);
-    if (lines.length && !await confirm(lines.join("\n"), t(`job.${verb}`), t("keepJob"))) return;
+    const question = t("cancelQuestion", job.task, job.job_id);
+    if (verb === "cancel" && !await confirm(question, t("job.cancel"), t("keepJob"))) return;
     await this.#change(`${verb}-job`, { id: job.job_id });
   }
 
@@ -237,10 +233,6 @@ export class QueueView {
     if (!await confirm(lines.filter(Boolean).join("\n"), t("delete"))) return;
     await report(send("POST", url, { kind }).then(this.#app.reload));
   }
-}
-
-function oldWorkers(queue) {
-  return queue.old_workers.length > 0 && t("queueHasOldWorkers", queue.name, queue.old_workers.length);
 }
 
 function pauseMark(queue) {
