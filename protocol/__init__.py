@@ -23,6 +23,7 @@ control               messages of the control plane
 control_frame         their encoding in msgpack
 sasl, scram           the SASL mechanisms: PLAIN and OAUTHBEARER; SCRAM
 node_proof            how two nodes prove to each other that they know the cluster secret
+peer_release          the releases beside which a node works
 errors                Kafka's error codes
 batch, records        record batches: the header, and the records
 markers               control records that end transactions

@@ -24,9 +24,9 @@ Nodes also send these requests; those below the line only to the active controll
     ReportLogEnds       ->  Done                 for partitions without a leader
     ReportFaults        ->  Done                 give up damaged or full replicas
     ReserveProducerIds  ->  ReservedProducerIds
-    CreateOffsetsTopic  ->  Done                 create a topic that a client needs
-    CreateTransactionsTopic  ->  Done            the same for transactions
-    AutoCreateTopics    ->  Done                 the same for topics that clients name
+    AutoCreateTopics    ->  Done                 create topics that clients or coordinators need
+    CreateOffsetsTopic  ->  Done                 the same, from the previous release
+    CreateTransactionsTopic  ->  Done            the same, from the previous release
     Forward             ->  Forwarded            a client's request that changes the cluster
 
 `control_frame` defines their encoding. Clients may send only the first eight, which change nothing.
@@ -339,10 +339,12 @@ class Proof:
 class WhoVotes:
     """Return the node's id and the list of voters.
 
-    `keep_alive` asks for empty frames on this connection while a response takes time.
+    `keep_alive` asks for empty frames on this connection while a response takes time. For the
+    sender's `release`, see `peer_release`.
     """
 
     keep_alive: bool = later_field(False)
+    release: str = later_field("")
 
 
 @dataclass(frozen=True, slots=True)
@@ -361,15 +363,16 @@ class Voters:
     Without `cluster_exists`, that id is only configured for a cluster that is still to be created.
     `directory_id` is that of the receiver's disk. `created_ms` is the time of its first committed
     metadata record, which tells apart two clusters with the same configured id. `keep_alive`
-    confirms that of the request.
+    confirms that of the request. `release` is that of the receiver.
     """
 
     node_id: int
     voters: tuple[VoterAddress, ...]
-    cluster_exists: bool = later_field(True)
-    directory_id: str = later_field("")
-    created_ms: int | None = later_field(None)
+    cluster_exists: bool = True
+    directory_id: str = ""
+    created_ms: int | None = None
     keep_alive: bool = later_field(False)
+    release: str = later_field("")
 
 
 @dataclass(frozen=True, slots=True)
@@ -421,24 +424,24 @@ class RegisterBroker:
     other brokers, and for the clients of each listener that is not in `listeners`.
     `previous_epoch`: the epoch of the last process with this data directory, if it stopped cleanly
     (KIP-966). `directory_id` shows whether the disk is that of the last registration.
-    `control_host` and `control_port` have no effect; earlier releases require them.
+    `control_host` and `control_port` are not read, but the previous release requires them.
     """
 
     broker_id: int
     incarnation: str
     host: str
     port: int
-    control_host: str
-    control_port: int
     is_lossless: bool
-    listeners: tuple[ListenerAddress, ...] = later_field(())
-    previous_epoch: int | None = later_field(None)
-    features: tuple[SupportedFeature, ...] = later_field(())
-    directory_id: str = later_field("")
-    has_crashed: bool = later_field(False)
+    listeners: tuple[ListenerAddress, ...] = ()
+    previous_epoch: int | None = None
+    features: tuple[SupportedFeature, ...] = ()
+    directory_id: str = ""
+    has_crashed: bool = False
     """Whether its last run has crashed: it would not notice that the end of a log is cut off."""
-    restored_epoch: int = later_field(0)
+    restored_epoch: int = 0
     """If its directory is marked as restored, the leader epoch that new partitions need."""
+    control_host: str = later_field("")
+    control_port: int = later_field(0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -452,9 +455,9 @@ class Registered:
 class Heartbeat:
     """A broker is alive and has applied the metadata log up to `metadata_offset`.
 
-    `wants_to_leave` requests a controlled shutdown. `features` and `directory_id` repeat those of
-    the registration, which a controller of an earlier release has not stored. `time_ms` is the
-    system's clock of the broker, and `max_replicas` what its limit of open files allows.
+    `wants_to_leave` requests a controlled shutdown. `time_ms` is the system's clock of the broker,
+    and `max_replicas` what its limit of open files allows. `features` and `directory_id` are not
+    read, but a controller of the previous release stores them in place of the registered ones.
     """
 
     broker_id: int
@@ -463,8 +466,8 @@ class Heartbeat:
     wants_to_leave: bool
     features: tuple[SupportedFeature, ...] = later_field(())
     directory_id: str = later_field("")
-    time_ms: int | None = later_field(None)
-    max_replicas: int | None = later_field(None)
+    time_ms: int | None = None
+    max_replicas: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -472,12 +475,12 @@ class HeartbeatAnswer:
     """The state of the broker; with `may_leave`, the controlled shutdown can proceed.
 
     `cluster_time_ms` is the time on which most nodes agreed when the heartbeat arrived, or -1. It
-    is None if the heartbeat had no time, and from controllers of 0.3.0 and earlier.
+    is None if the heartbeat had no time.
     """
 
     is_fenced: bool
     may_leave: bool
-    cluster_time_ms: int | None = later_field(None)
+    cluster_time_ms: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -591,12 +594,12 @@ class ReportLogEnds:
     broker_id: int
     broker_epoch: int
     log_ends: tuple[LogEnd, ...]
-    has_waited: bool = later_field(False)
+    has_waited: bool = False
     """Whether the other replicas have had time to report since this broker's first report."""
-    are_torn: bool = later_field(False)
+    are_torn: bool = False
     """Whether these logs go on after a tear at their reported ends, which a repair may fill."""
-    details: tuple[LogDetails, ...] = later_field(())
-    """For each of `log_ends`. Releases up to 0.6.0 send none."""
+    details: tuple[LogDetails, ...] = ()
+    """For each of `log_ends`."""
 
 
 class FaultyReplica(NamedTuple):
@@ -669,9 +672,8 @@ class Forward:
     client_id: str
     client_host: str
     request: bytes = field(repr=False)  # It may contain a salted password.
-    listener: str = later_field("")
-    principal: str = later_field("")
-    """Empty from nodes of 0.2.0; with ACLs, the request is then denied."""
+    listener: str = ""
+    principal: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,8 +13,8 @@ detected. The id is empty while a cluster is being created.
 Invariants: invalid bytes raise only ProtocolError. A list or map has at most 1,000 elements, and a
 frame 65,536. Decoding a frame therefore takes at most four times its size in memory (for text),
 plus 16 MiB for the elements, and 8 MiB for nested lists with false lengths. Unknown fields are
-skipped; missing fields and those of another type are errors, except fields that earlier versions do
-not send (`later_field`).
+skipped; missing fields and those of another type are errors, except fields that the previous or the
+next release does not send (`later_field`).
 """
 
 import dataclasses
@@ -27,6 +27,7 @@ from typing import Any, Final, TypeAlias, cast, get_args, get_origin
 
 import msgpack
 
+from .peer_release import HOW_TO_UPGRADE
 from .primitives import ProtocolError
 
 CONTROL_LISTENER: Final = "minikafka.control.listener"
@@ -53,7 +54,7 @@ _MAY_BE_MISSING: Final = "may be missing"
 
 
 def later_field(default: Any) -> Any:
-    """Declare a field that earlier versions do not send; it then has this default."""
+    """Declare a field that nodes of another release may leave out; it then has this default."""
     return dataclasses.field(default=default, metadata={_MAY_BE_MISSING: True})
 
 
@@ -146,7 +147,9 @@ def _build(message_class: type[Any], values: object) -> Any:
 def _field(field_type: Any, values: Mapping[str, object], name: str) -> Any:
     """Return the value of a required field."""
     if name not in values:
-        raise ProtocolError(f"the field {name!r} is missing")
+        raise ProtocolError(
+            f"the field {name!r} is missing; if the sender runs an older release, {HOW_TO_UPGRADE}"
+        )
     return _value(field_type, values[name], name)
 
 

@@ -80,7 +80,7 @@ class ClusterSecret:
             handshake.server_nonce,
             handshake.client_cluster_id.encode(),
             handshake.server_cluster_id.encode(),
-            *([handshake.binding] if handshake.binding else []),  # 0.2.0 has no such part.
+            *([handshake.binding] if handshake.binding else []),  # Only with TLS.
         ):
             # With lengths, no two greetings are the same bytes.
             proof.update(len(part).to_bytes(4, "big") + part)

@@ -4,15 +4,15 @@
     RegisterBroker           register_broker; after a restore, first       Registered
                              skip_leader_epochs
     Heartbeat                if needed: change_broker_state,               HeartbeatAnswer
-                             complete_registration, upgrade_format
+                             upgrade_format
     AlterPartition           alter_partition                               AlteredPartitions
     ReportLogEnds            elect_longest_logs                            Done
     ReportFaults             remove_faulty                                 Done
     ReserveProducerIds       reserve_producer_ids                          ReservedProducerIds
     AutoCreateTopics         create_topic or create_internal_topic,        Done
                              for each that does not exist
-    CreateOffsetsTopic,      the same for the topics of the coordinators   Done
-    CreateTransactionsTopic  that 0.2.0 has
+    CreateOffsetsTopic,      the same, for brokers of the previous         Done
+    CreateTransactionsTopic  release
     (session expired)        change_broker_state
     (every five minutes)     balance
 
@@ -63,7 +63,6 @@ from .brokers import (
     StateChange,
     change_broker_state,
     check_broker_epoch,
-    complete_registration,
     leads_partitions,
     register_broker,
 )
@@ -188,7 +187,7 @@ class BrokerLifecycle:
         self._controller.replica_limits.by_broker[request.broker_id] = request.max_replicas
         cluster_time_ms = self._compare_clock(request)
         # The broker sends no heartbeat while it waits, so a slow commit would use up its session.
-        committing = self._start_task(self._commit_heartbeat(request, changes), "a heartbeat")
+        committing = self._start_task(self._commit_heartbeat(changes), "a heartbeat")
         await asyncio.wait([committing], timeout=HEARTBEAT_WAIT_S)
         # Meanwhile the broker may have registered again, or another controller may have taken over.
         # The response renews a lease, which a replaced controller must not do.
@@ -200,10 +199,9 @@ class BrokerLifecycle:
         response = liveness.heartbeat_response(request, leads=self._leads_any(request))
         return replace(response, cluster_time_ms=cluster_time_ms)
 
-    async def _commit_heartbeat(self, beat: Heartbeat, changes: list[StateChange]) -> None:
+    async def _commit_heartbeat(self, changes: list[StateChange]) -> None:
         for change in changes:
             await self._commit_change(change)
-        await self._execute_if_needed(partial(complete_registration, beat=beat))
         await self._execute_if_needed(partial(upgrade_format, voter_ids=self._controller.voters))
 
     def _compare_clock(self, beat: Heartbeat) -> int | None:

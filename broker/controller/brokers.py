@@ -275,7 +275,7 @@ def register_broker(
 
     is_replaced = known is not None and known.has_other_disk(registration.directory_id)
     # If another process has registered since the clean shutdown, this directory is an old copy.
-    # Not `!=`: the marker of 0.1.0 has the end of the metadata log, which is after its epoch.
+    # Not `!=`: a stored marker may have the end of the metadata log, which is after its epoch.
     previous = registration.previous_epoch
     is_outdated = known is not None and previous is not None and previous < known.epoch
     is_lossless = registration.is_lossless and not is_replaced and not is_outdated
@@ -337,24 +337,6 @@ def change_broker_state(
     record = BrokerChanged(broker_id=broker_id, epoch=epoch, standing=state, reason=reason or None)
     changes = yield from _partition_records(image, config, broker_id, updated)
     return CommandResult([record, *changes], is_divisible=True)
-
-
-def complete_registration(image: Image, beat: Heartbeat) -> CommandResult:
-    """Store what a controller of an earlier release has left out of a broker's registration."""
-    error_code = check_broker_epoch(image, beat.broker_id, beat.epoch)
-    if error_code:
-        return CommandResult([], error_code)
-    broker, features = image.brokers[beat.broker_id], dict(beat.features)
-    if (broker.features, broker.directory_id) == (features, beat.directory_id):
-        return CommandResult([])
-    record = BrokerChanged(
-        broker_id=beat.broker_id,
-        epoch=beat.epoch,
-        standing=broker.state,
-        features=features,
-        directory_id=beat.directory_id,
-    )
-    return CommandResult([record])
 
 
 def unregister_broker(image: Image, config: BrokerConfig, broker_id: int) -> Steps[CommandResult]:

@@ -26,7 +26,7 @@ class Clocks:
         self._reports: dict[int, _Report] = {}
 
     def note(self, broker_id: int, time_ms: int | None, now_ms: int) -> None:
-        """Store the time of a broker's clock; brokers of 0.3.0 and earlier report None."""
+        """Store the time of a broker's clock; a node with the test kit's clock reports None."""
         offset_ms = None if time_ms is None else time_ms - now_ms
         before_ms = self._reports.get(broker_id, _Report(0, None)).offset_ms
         if offset_ms is not None and before_ms is not None and not is_near(offset_ms, before_ms):

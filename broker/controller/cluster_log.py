@@ -83,7 +83,7 @@ class ClusterLog:
             for each in image.topics.values()
         }
         self._is_new_cluster = not image.topics
-        """Whether the cluster had no topics yet, and so no data to take to an earlier release."""
+        """Whether the cluster had no topics yet, so that a new storage format affects no data."""
         self._new_topic_id = b""
         """The topic of the preceding records, if they create one."""
         self._lost_broker_id = NO_NODE

@@ -27,8 +27,10 @@ from typing import TYPE_CHECKING, Any
 from ...hosting.addresses import Address
 from ...protocol.control import Batches, ReadBatches, Refused, VoterAddress, Voters, WhoVotes
 from ...protocol.errors import ErrorCode
+from ...protocol.peer_release import refuse_release
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record as LogRecord
+from ...transport.connection import SOFTWARE_VERSION
 from ...transport.timeouts import wait_in_steps
 from ..log import checkpoints
 from ..log.files import CorruptLog, Files, OutOfDescriptors, StorageError
@@ -403,7 +405,9 @@ class Controller:
         """Return the response to another node's request, which came over `connection`."""
         self._before_request()
         match request:
-            case WhoVotes(keep_alive):
+            case WhoVotes(keep_alive, release):
+                if error := refuse_release(release, self._config.last_release):
+                    return Refused("UNSUPPORTED_VERSION", error)
                 voters = self._config.voters if self._peers is None else self._peers.voters
                 addresses = (VoterAddress(each, *voters[each]) for each in sorted(voters))
                 node_id, directory_id = self.quorum.me
@@ -414,6 +418,7 @@ class Controller:
                     directory_id,
                     self.image.created_ms,
                     keep_alive,
+                    SOFTWARE_VERSION,
                 )
             case _ if self._config.is_standalone and connection is not None:
                 message = (
@@ -504,8 +509,9 @@ class Controller:
         return frozenset() if self._peers is None else self._peers.refused
 
     def fail_if_foreign(self) -> None:
-        """Fail if the configured nodes belong to another cluster; called while the node starts."""
-        foreign = None if self._peers is None else self._peers.foreign_cluster
+        """Fail a start if the other nodes belong to another cluster, or run too old a release."""
+        peers = self._peers
+        foreign = None if peers is None else peers.foreign_cluster or peers.release_error
         if foreign is not None and self._failure is None and not self._has_caught_up():
             self._fail(ForeignDirectory(foreign))
 

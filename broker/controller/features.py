@@ -1,9 +1,9 @@
 """Features that a cluster uses only when all of its brokers support them (KIP-584). PURE.
 
-Each broker announces the versions that it supports, with its registration and its heartbeats. The
-metadata stores them. A feature is *finalized* with the highest version that all registered brokers
-support. So a rolling upgrade finalizes it as soon as the last broker is new, and a broker of an
-earlier release that joins later takes it back.
+Each broker announces the versions that it supports when it registers, and the metadata stores them.
+A feature is *finalized* with the highest version that all registered brokers support. So a rolling
+upgrade finalizes it as soon as the last broker is new, and a broker without it that joins later
+takes it back.
 
     group.version         0: only classic groups
                           1: consumer groups (KIP-848)
@@ -12,12 +12,12 @@ earlier release that joins later takes it back.
     transaction.version   0: no transactions
                           2: each transaction has an epoch of its own (KIP-890)
 
-The *storage format* cannot be taken back, because earlier releases stop at a record of an unknown
+The *storage format* cannot be taken back, because a node stops at a record of an unknown
 type. The controller raises it with a FormatUpgraded record, and only if all nodes support it.
 
-    storage.format        1: releases 0.1.0 and 0.2.0
+    storage.format        1: none of the following records. Each cluster begins with it.
                           2: VoterRemoved. A cluster enters it as soon as it can. With a single
-                             voter it is of no use, and earlier releases can still read the data.
+                             voter it is of no use.
                           3: users and ACLs. A cluster enters it with the first of them.
                           4: options of groups. A cluster enters it with the first of them.
                           5: more voters than the cluster was created with, after `add-voters`.

@@ -24,13 +24,7 @@ from ...protocol.control import UNKNOWN_CRC, EpochEnd, EpochStart, LogDetails, R
 from ...protocol.primitives import NO_EPOCH
 from ..metadata.image import Image, PartitionImage
 from ..raft.messages import NO_NODE, EpochAndOffset
-from .features import STORAGE_FORMAT
 from .partitions import NO_LOG, UNKNOWN_END, all_partitions
-
-
-def can_report(image: Image, broker_id: int) -> bool:
-    """Return whether a broker is unfenced, and of a release that reports its logs."""
-    return image.can_lead(broker_id) and STORAGE_FORMAT in image.brokers[broker_id].features
 
 
 class Report(NamedTuple):
@@ -116,14 +110,13 @@ class LogEnds:
 
     def add(self, report: ReportLogEnds) -> None:
         """Store the report of a broker."""
-        details = dict(zip(report.log_ends, report.details, strict=False))
-        for each in report.log_ends:
+        for each, details in zip(report.log_ends, report.details, strict=False):
             self._reports[each.topic_id, each.partition, report.broker_id] = Report(
                 report.broker_epoch,
                 each.leader_epoch,
                 EpochAndOffset(each.last_epoch, each.end_offset),
                 report.are_torn,
-                details.get(each, LogDetails(each.last_epoch)),
+                details,
             )
 
     def forget(self, topic_id: bytes) -> None:
@@ -141,7 +134,7 @@ class LogEnds:
         for topic, partition in all_partitions(image):
             if partition.leader == NO_NODE:
                 missing = set(partition.replicas) - self.of(image, topic.topic_id, partition).keys()
-                if any(can_report(image, each) for each in missing):
+                if any(map(image.can_lead, missing)):
                     return True
         return False
 

@@ -209,7 +209,7 @@ def _with_longest_log(partition: PartitionImage, able: list[int], rules: Partiti
     def rank(broker_id: int) -> tuple[bool, EpochAndOffset, bool, bool, bool]:
         has_old_disk = broker_id not in partition.replaced
         return (
-            # Earlier releases do not report, and as followers they delete what the leader lacks.
+            # An unreported log may be the longest, and would lose what another leader lacks.
             has_old_disk and broker_id not in rules.log_ends,
             rules.log_ends.get(broker_id, NO_LOG),
             broker_id in able,

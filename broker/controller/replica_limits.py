@@ -1,7 +1,7 @@
 """Refuses new replicas for a broker that could not keep their files open. PURE.
 
 Each replica holds one file descriptor, and a node without free ones refuses all connections.
-Brokers report their limits in heartbeats; one that has not, such as a broker of 0.3.0, has none.
+Brokers report their limits in heartbeats; until its first one, a broker has no limit.
 Internal topics are always created, because groups and transactions would not work without them.
 """
 

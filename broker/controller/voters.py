@@ -67,7 +67,9 @@ def _why_not_add(image: Image, own_id: int, added: list[int]) -> str | None:
             f"node {unknown[0]} is not a broker of its cluster; start that node with --join first"
         )
     if old := nodes_without(FORMAT_WITH_ADDED_VOTERS, image, ()) - {own_id}:
-        return f"node {min(old)} last ran a version before 0.6.0; upgrade and start it first"
+        return (
+            f"node {min(old)} last ran a release that cannot add voters; upgrade and start it first"
+        )
     return None
 
 

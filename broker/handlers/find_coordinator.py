@@ -3,8 +3,8 @@
 `coordinator/registry.py` has the topic for each type of key.
 
 The first request creates the topic. While this is impossible, or the partition has no leader, the
-response is COORDINATOR_NOT_AVAILABLE, and the client retries. If a broker of an earlier release
-lacks the coordinator, the registry has the error.
+response is COORDINATOR_NOT_AVAILABLE, and the client retries. If a registered broker lacks the
+feature of that coordinator, the registry has the error.
 """
 
 import re

@@ -16,8 +16,8 @@ until the next boot, after which the unwritten data is gone as well. Until then,
 data in the page cache and rewrites it (see `unflushed`).
 
 The file also names the release that has derived the transaction indexes and producer snapshots from
-the logs; other releases may rebuild them. Every release replaces the whole file at its start, and
-those before 0.3.0 write no name, so the name does not survive a run of another release.
+the logs; other releases may rebuild them. A stored file may lack that name. Every release replaces
+the whole file at its start, so the name does not survive a run of another release.
 """
 
 import json

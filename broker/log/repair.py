@@ -176,7 +176,7 @@ class LogRepair:
     def _accept_gaps(self) -> CorruptLog | None:
         """Allow gaps within closed segments if they are the only damage, and return the first.
 
-        Version 0.4.0 forgot to allow them if `cleanup.policy` changed during a compaction.
+        A stored checkpoint may not allow them if `cleanup.policy` changed during a compaction.
         """
         strict, damage = self._confirmed, self._damage
         if damage is None:

@@ -14,8 +14,6 @@ atomic if the process is killed. It is not flushed, and therefore not atomic if 
 Another program can get in the way of a move, without any fault of the disk. If it holds the old
 directory, as a terminal does, that directory stays behind empty. If it holds a file, the move is
 undone. In both cases, no records are separated from the topic id in their directory.
-
-Releases that do not know the trash remove it at their start, because of the ending of its name.
 """
 
 import errno
@@ -122,7 +120,7 @@ class Trash:
 
     def _move_files(self, source: str, target: str) -> None:
         calls = self._calls
-        # The topic id goes last, as in `Files.remove_directory`: older releases ignore the note.
+        # The topic id goes last, as in `Files.remove_directory`, so that no records lack it.
         for name in sorted(calls.listdir(source)):
             old, new = f"{source}/{name}", f"{target}/{name}"
             try:

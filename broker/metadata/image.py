@@ -61,7 +61,7 @@ class BrokerImage:
 
     The host is empty for a node that was started alone: it tells each client the address to which
     the client connected. `listeners` has the addresses for the clients of each listener; it is
-    empty if the broker has only one, and in records of earlier releases. For `features`, see
+    empty if the broker has only one, and a stored record may lack it. For `features`, see
     `controller/features.py`. `directory_id` is that of its disk; empty if it is unknown.
     `has_crashed`: its previous run ended without a clean shutdown.
     """

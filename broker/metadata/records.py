@@ -37,7 +37,7 @@ class FormatUpgraded(MetadataRecord):
 
 
 class BrokerRegistered(MetadataRecord):
-    """A broker has started; see `BrokerImage`. Releases that stored no state fenced no brokers."""
+    """A broker has started; see `BrokerImage`. A stored record without a state is unfenced."""
 
     broker_id: int
     epoch: int

@@ -11,9 +11,6 @@ that seem to be a week old. So the node continues the cluster's time with its mo
 also shows a jump of the system's clock before the next heartbeat, and serves while the controller
 finds no majority (`controller/clocks.py`). A jump ahead is believed until the next comparison: the
 machine may have been suspended, and a timestamp that is too new loses nothing.
-
-A controller of 0.3.0 or earlier compares nothing. The node then trusts its clock, unless it already
-knows better.
 """
 
 import logging
@@ -82,12 +79,10 @@ class ClusterClock(WallClock):
         """Return the system's clock, for a heartbeat."""
         return Reading(self._system.now_ms(), self._system.steady_s())
 
-    def compare(self, sent: Reading, cluster_time_ms: int | None) -> None:
+    def compare(self, sent: Reading, cluster_time_ms: int) -> None:
         """Take the response to the heartbeat that has reported `sent`."""
         self.before_comparing()
-        if cluster_time_ms is None:
-            self._agreed = self._agreed if self._is_corrected else sent
-        elif cluster_time_ms != UNKNOWN_TIME:
+        if cluster_time_ms != UNKNOWN_TIME:
             self._agreed = Reading(cluster_time_ms, sent.steady_s)
             self._is_corrected = not is_near(sent.time_ms, cluster_time_ms)
         self._is_corrected &= not self.is_trusted()

@@ -259,7 +259,7 @@ class BrokerSession:
         answer = await self._ask(beat)
         match answer:
             case HeartbeatAnswer(is_fenced, may_leave, cluster_time_ms):
-                if self._clock and reading:
+                if self._clock and reading and cluster_time_ms is not None:
                     self._clock.compare(reading, cluster_time_ms)
                 if not is_fenced:
                     timeout_ms = self._config.broker_session_timeout_ms
@@ -348,7 +348,7 @@ class ClusterMember:
         if self._lacks_vote:
             log.warning(
                 "node %d has no vote in controller elections, because its data directory is new; "
-                "it gets the vote when all nodes run version 0.3.0 or later",
+                "it gets the vote when all nodes have been upgraded and started",
                 self._config.node_id,
             )
 
@@ -441,8 +441,6 @@ class ClusterMember:
             config.node_id,
             incarnation,
             *clients[inter_broker_listener(config)],
-            control_host="",
-            control_port=0,
             is_lossless=is_lossless,
             listeners=listeners if len(listeners) > 1 else (),
             previous_epoch=previous_epoch,

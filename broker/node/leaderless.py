@@ -16,7 +16,6 @@ from ...protocol.batch import BatchHeader
 from ...protocol.control import UNKNOWN_CRC, EpochEnd, EpochStart, LogDetails, LogEnd, ReportLogEnds
 from ...protocol.primitives import NO_EPOCH
 from ..controller.controller import Controller
-from ..controller.log_ends import can_report
 from ..controller.partitions import UNKNOWN_END, all_partitions
 from ..log.files import StorageError
 from ..metadata.image import Image, PartitionImage, TopicImage
@@ -230,11 +229,7 @@ def _log_wait(image: Image, waiting: Sequence[tuple[TopicImage, PartitionImage]]
     """Log what these partitions wait for, and how to end the wait."""
     names = [f"{topic.name}-{partition.index}" for topic, partition in waiting]
     needed = {each for _, partition in waiting for each in partition.elr or partition.replicas}
-    awaited = [
-        f"broker {each} to {'be upgraded' if image.can_lead(each) else 'start'}"
-        for each in sorted(needed)
-        if not can_report(image, each)
-    ]
+    awaited = [f"broker {each} to start" for each in sorted(needed) if not image.can_lead(each)]
     log.warning(
         "partitions without a leader: %d (%s); waiting for %s. To continue with the longest "
         "available log, which may lack acknowledged records, run `minikafka topic elect --all "

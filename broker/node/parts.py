@@ -378,6 +378,7 @@ class Parts:
             is_member=bool(identity.cluster_id),
             connector=self.control_connector,
             timeouts=self._raft_timeouts(),
+            last_release=self._dir.last_release(),
         )
 
     def _raft_timeouts(self) -> Timeouts:
@@ -556,7 +557,7 @@ class Parts:
                 log.warning("options contradict each other: %s", warning)
 
     def _checkpoint_new_format(self, record: MetadataRecord, offset: int) -> None:
-        """Save that a new format is committed, so that earlier releases refuse to start."""
+        """Save that a new format is committed, so that a release without it refuses to start."""
         del offset
         if isinstance(record, FormatUpgraded):
             self.checkpointer.checkpoint_soon()
@@ -586,8 +587,6 @@ class Parts:
             incarnation="",
             host="",
             port=0,
-            control_host="",
-            control_port=0,
             is_lossless=is_lossless,
             features=features,
         )

@@ -37,6 +37,7 @@ from ...protocol.node_proof import (
     Handshake,
     channel_binding,
 )
+from ...transport.connection import SOFTWARE_VERSION
 from ...transport.connector import Connector
 from ...transport.control_connection import ControlConnection
 from ...transport.errors import AuthenticationFailed
@@ -55,6 +56,7 @@ FIRST_BACKOFF_S = 0.05
 LONGEST_BACKOFF_S = 1.0
 MAX_IDLE_S = 30.0
 """A connection that was idle for longer is replaced: the other node may be about to close it."""
+WHO_VOTES = WhoVotes(keep_alive=True, release=SOFTWARE_VERSION)
 RESPONSES: Known = {
     **NODE_ANSWERS,
     "VoteResponse": VoteResponse,
@@ -99,7 +101,7 @@ class Link:
         self._silent_s = self._unheard_s = 0.0
         """The time since the last part of a response, and since that or the last keep-alive."""
         self._lacks_keep_alives = False
-        """Whether the connection leads to a node of release 0.11.0 or earlier."""
+        """Whether the connection leads to a node of the previous release, which sends none."""
         self._connection: ControlConnection | None = None
         self._voters = Voters(0, ())
         self._used_s = 0.0
@@ -129,7 +131,7 @@ class Link:
 
     async def get_voters(self, timeout_ms: int) -> Voters:
         """Return the voters that the other node has configured; raises ControllerUnavailable."""
-        await self._in_turn(self._connect, message_type(WhoVotes()), timeout_ms)
+        await self._in_turn(self._connect, message_type(WHO_VOTES), timeout_ms)
         return self._voters
 
     @property
@@ -214,7 +216,7 @@ class Link:
         try:
             if self._secret is not None:
                 await self._authenticate(self._secret, channel_binding(self._connection.tls))
-            self._check_voters(await self._exchange(WhoVotes(keep_alive=True)))
+            self._check_voters(await self._exchange(WHO_VOTES))
         except WrongPeer as error:
             self._disconnect()
             if str(error) != self._logged_errors.get(self._address):

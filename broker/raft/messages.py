@@ -123,7 +123,7 @@ class RaftFetchRequest:
     The leader responds at once if its high watermark is above the sender's.
     """
 
-    MESSAGE_TYPE: ClassVar[str] = "FetchRequest"  # name in frames, as in earlier releases
+    MESSAGE_TYPE: ClassVar[str] = "FetchRequest"  # its name in frames
     epoch: int
     sender: ReplicaKey
     end: EpochAndOffset
@@ -142,7 +142,7 @@ class RaftFetchResponse:
     one.
     """
 
-    MESSAGE_TYPE: ClassVar[str] = "FetchResponse"  # name in frames, as in earlier releases
+    MESSAGE_TYPE: ClassVar[str] = "FetchResponse"  # its name in frames
     epoch: int
     sender: ReplicaKey
     leader_id: int

@@ -31,11 +31,13 @@ from ...protocol.control import (
 )
 from ...protocol.lazy_dataclass import dataclass
 from ...protocol.node_proof import ClusterSecret
+from ...protocol.peer_release import refuse_release
 from ...protocol.primitives import ProtocolError
 from ...transport.connector import PLAINTEXT, Connector
 from .link import (
     DEAD_AFTER_S,
     MAX_IDLE_S,
+    WHO_VOTES,
     ControllerUnavailable,
     ForeignCluster,
     Link,
@@ -91,6 +93,7 @@ class QuorumConfig:
     is_member     whether the data directory has stored `cluster_id`, so that the cluster exists
     connector     opens the connections to the other nodes
     timeouts      the time limits of Raft
+    last_release  the release that has last used the data directory; empty if it is unknown
 
     The last two fields are the options `metadata.log.*`.
     """
@@ -104,6 +107,7 @@ class QuorumConfig:
     is_member: bool = False
     connector: Connector = PLAINTEXT
     timeouts: Timeouts = DEFAULT_TIMEOUTS
+    last_release: str = ""
     segment_bytes: int = SEGMENT_BYTES
     snapshot_interval_bytes: int = SEGMENT_BYTES
 
@@ -172,6 +176,8 @@ class Peers:
         self.refused: set[int] = set()
         """The voters that have refused a connection since the last response of a leader. Their
         processes have ended, and whatever answers there now is a new one."""
+        self.release_error: str | None = None
+        """The error about a node whose release is too old, if one has responded."""
         self.created_ms: Callable[[], int | None] = lambda: None
         """Returns the time of this node's first committed metadata record, if it has one."""
         self._config = config
@@ -183,7 +189,7 @@ class Peers:
         self._in_other_quorum: set[int] = set()
         """The voters that have last responded as members of a cluster with other voters."""
         self._logged_errors: dict[Address, str] = {}
-        self._join_links = [self._link(address, lambda _: None) for address in config.join]
+        self._join_links = [self._link(address, self._check_release) for address in config.join]
 
     @property
     def foreign_cluster(self) -> str | None:
@@ -321,7 +327,7 @@ class Peers:
 
     async def _ask_who(self, node_id: int) -> Voters | None:
         try:
-            response = await self.send_request(node_id, WhoVotes(), self._find_timeout_ms)
+            response = await self.send_request(node_id, WHO_VOTES, self._find_timeout_ms)
         except ControllerUnavailable:
             return None
         return response if isinstance(response, Voters) else None
@@ -382,6 +388,11 @@ class Peers:
             max(DEAD_AFTER_S, 2 * self._config.timeouts.check_quorum_ms / 1000),
         )
 
+    def _check_release(self, response: Voters) -> str | None:
+        error = refuse_release(response.release, self._config.last_release)
+        self.release_error = error or self.release_error
+        return error
+
     def _check_peer(self, node_id: int, response: Voters) -> str | None:
         """Return why the node at a voter's address is the wrong one; None if it is right."""
         if response.node_id != node_id:
@@ -405,7 +416,7 @@ class Peers:
                 f"nodes have created; {_HOW_TO_REJOIN}"
             )
         self.errors.pop(f"node {node_id}", None)  # It runs, even if its disk delays the request.
-        return None
+        return self._check_release(response)
 
 
 class CannotJoinCluster(Exception):

@@ -9,8 +9,8 @@ flushed to both before another node learns of it, and the later of the two count
 
 The manifest also shows a log that has lost its last batches, which the checkpoints do not know yet,
 or that has a flipped bit in an epoch, which the checksum of a batch does not cover. It is flushed
-after each append, before the records are acknowledged. Releases up to 0.5.0 do not flush it.
-An invalid or missing manifest is ignored. Releases up to 0.3.0 write none, and leave it outdated.
+after each append, before the records are acknowledged.
+A stored manifest may be outdated. An invalid or missing one is ignored.
 
 A sole voter writes neither file: no other node can ever lead, and the first record of its new epoch
 is on disk before any message depends on it.

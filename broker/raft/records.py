@@ -55,7 +55,7 @@ class ControllerElected(MetadataRecord):
 class ClusterCreated(MetadataRecord):
     """The start of a cluster, written by the node `broker_id`.
 
-    Earlier releases stored no voters for a node that was started alone.
+    The stored log of a node that was started alone may have no voters.
     """
 
     cluster_id: str

@@ -3,13 +3,12 @@
 Any replica can answer. It need not be the leader, be in sync, or be free of damage.
 
 The metadata log uses ReadBatches on the control port, which works before a broker has registered.
-Partitions use Fetch with ANY_REPLICA_ID, because only voters have a known control port. A leader of
-0.4.0 or earlier answers that like the fetch of a consumer. The response is a `Batches`, and fields
-of the Fetch response that it would not otherwise need carry some of its values:
+Partitions use Fetch with ANY_REPLICA_ID, because only voters have a known control port. The
+response is a `Batches`, and spare fields of the Fetch response carry some of its values:
 
     diverging_epoch.end_offset   first_offset
     last_stable_offset           log_end_offset
-    snapshot_id.end_offset       compacted_offset; -1 from earlier releases
+    snapshot_id.end_offset       compacted_offset
     snapshot_id.epoch            standing
 """
 
@@ -19,7 +18,6 @@ from ...protocol.errors import ErrorCode
 from ..log.files import CorruptLog
 from ..log.holes import KnownHole
 from ..log.log import Log
-from ..log.scan import MAX_OFFSET
 
 MAX_BYTES = 256 << 10
 """Maximum size of a response, unless its first batch is larger."""
@@ -56,8 +54,7 @@ def has_hole_at(answer: Batches, offset: int) -> bool:
 
     That is so if its log extends beyond `offset`, but it has sent no data.
     """
-    # An earlier release does not tell its end, and answers a read of damage with an error.
-    return not answer.data and offset < answer.log_end_offset < MAX_OFFSET
+    return not answer.data and offset < answer.log_end_offset
 
 
 def to_fetch_response(index: int, batches: Batches) -> FetchResponsePartition:
@@ -77,21 +74,16 @@ def to_fetch_response(index: int, batches: Batches) -> FetchResponsePartition:
     )
 
 
-def from_fetch_response(answer: FetchResponsePartition, offset: int) -> Batches | None:
-    """Decode a partition's entry in the response to a Fetch that a repair has sent for `offset`.
-
-    Returns None if it has an error code. OFFSET_OUT_OF_RANGE is the exception: it becomes an answer
-    from the leader without batches.
-    """
-    data, start_offset = bytes(answer.records or b""), answer.log_start_offset
-    if answer.error_code == int(ErrorCode.OFFSET_OUT_OF_RANGE):
-        end_offset = offset if offset >= start_offset else MAX_OFFSET
-        return Batches(b"", max(offset, start_offset), start_offset, 0, 0, end_offset, LEADER)
+def from_fetch_response(answer: FetchResponsePartition) -> Batches | None:
+    """Decode a partition's entry in the response to a repair's Fetch; None if it has an error."""
     if answer.error_code:
         return None
-    compacted_offset, high_watermark = answer.snapshot_id.end_offset, answer.high_watermark
-    if compacted_offset < 0:
-        offsets = start_offset, 0, high_watermark, MAX_OFFSET
-        return Batches(data, offset, *offsets, LEADER)
-    offsets = start_offset, compacted_offset, high_watermark, answer.last_stable_offset
-    return Batches(data, answer.diverging_epoch.end_offset, *offsets, answer.snapshot_id.epoch)
+    return Batches(
+        data=bytes(answer.records or b""),
+        first_offset=answer.diverging_epoch.end_offset,
+        log_start_offset=answer.log_start_offset,
+        compacted_offset=answer.snapshot_id.end_offset,
+        high_watermark=answer.high_watermark,
+        log_end_offset=answer.last_stable_offset,
+        standing=answer.snapshot_id.epoch,
+    )

@@ -1,4 +1,4 @@
-"""Decides the start offset of a log when no checksum confirms it, as in the data of 0.3.0.
+"""Decides the start offset of a log when no checksum confirms it, as in data without a manifest.
 
 A flipped bit in the checkpoint, or a missing first segment, makes a log start too late. As the
 leader, such a replica would make all others delete their records. So it opens all its segments, and
@@ -38,15 +38,6 @@ def with_claim(answer: Batches, claimed: int, *, had_checkpoint: bool) -> Batche
         high_watermark=answer.high_watermark if had_checkpoint else NO_CHECKPOINT,
         standing=LOADED,
     )
-
-
-def of_old_follower(offsets: range) -> Batches:
-    """Build a stand-in for the answer of a follower that runs 0.4.0 or earlier.
-
-    Such a follower refuses requests for its log start. But its own fetches have shown which
-    `offsets` it has.
-    """
-    return Batches(b"", offsets.start, offsets.start, 0, offsets.start, offsets.stop, LOADED)
 
 
 def has_witness(first_offset: int, answers: Sequence[Batches | None]) -> bool:

@@ -12,7 +12,7 @@ from contextlib import suppress
 from copy import copy
 from functools import partial
 
-from ...protocol.control import Batches, ReadBatches, Refused
+from ...protocol.control import Batches, ReadBatches
 from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.steps import run_through
 from ..log.unloaded import UnloadedLog
@@ -27,10 +27,6 @@ from .mending import Patience, mend, offset_to_cut
 TIMEOUT_MS = 3000
 
 log = logging.getLogger("minikafka.repair")
-
-
-class NoSourceInCluster(CorruptLog):
-    """The metadata log cannot be repaired: all other voters run a release without ReadBatches."""
 
 
 class MetadataRepair:
@@ -48,7 +44,6 @@ class MetadataRepair:
         self._node_id = node_id
         self._loop = asyncio.get_running_loop()
         self._patience = Patience(self._loop.time())
-        self._earlier_releases: set[int] = set()
         self._leaders: set[int] = set()
         """The ids of the nodes whose latest response said that they are the Raft leader."""
 
@@ -66,7 +61,7 @@ class MetadataRepair:
 
         `is_end_saved` says whether the file `quorum-manifest` has the end offset of all records
         that this node has acknowledged. If not, and the last batch is damaged, the other voters are
-        asked where the log ends. Raises NoSourceInCluster and StorageFailed.
+        asked where the log ends. Raises StorageFailed.
         """
         if unloaded.has_damaged_end and not (is_end_saved and self._state.saved_end):
             while (end_offset := await self._latest_end()) is None:
@@ -149,22 +144,17 @@ class MetadataRepair:
 
     async def _ask(self, node_id: int, offset: int, max_bytes: int) -> Batches | None:
         request = ReadBatches(self._state.vote.epoch, offset, max_bytes)
-        self._earlier_releases.discard(node_id)
         self._leaders.discard(node_id)
         try:
             answer = self._peers and await self._peers.send_request(node_id, request, TIMEOUT_MS)
         except ControllerUnavailable:
             answer = None
-        if isinstance(answer, Refused) and answer.error == "UNSUPPORTED_VERSION":
-            self._earlier_releases.add(node_id)
         if isinstance(answer, Batches) and answer.standing == LEADER:
             self._leaders.add(node_id)
         return answer if isinstance(answer, Batches) else None
 
     async def _wait(self, obstacle: str) -> None:
         damaged = self._metadata.log
-        if self._metadata.unloaded and self._earlier_releases == set(self._other_voters()):
-            raise NoSourceInCluster(damaged.directory, 0, damaged.describe_damage())
         if self._patience.must_warn(self._loop.time()):
             message = "the metadata log waits for its repair: %s, and %s; %s"
             log.error(message, damaged.describe_damage(), obstacle, REMEDY)

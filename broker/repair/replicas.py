@@ -2,8 +2,7 @@
 
 A task repeats `mend` until the log is free of damage, and warns at intervals while it waits. During
 the repair, a replica with an open log keeps its role and its place in the ISR. A leader gives up
-its leadership only if that can help: if the lost records are not committed, or if the other
-replicas run an old release, which sends batches only when it is the leader.
+its leadership only if that can help: if the lost records are not committed.
 """
 
 import asyncio
@@ -21,7 +20,6 @@ from ...protocol.api.fetch import (
     ReplicaState,
 )
 from ...protocol.control import Batches
-from ...protocol.errors import ErrorCode
 from ...transport.connector import Connector
 from ..config.addresses import peer_listener
 from ..log.files import CorruptLog, DiskFull, StorageError, StorageFailed
@@ -42,7 +40,7 @@ from ..replica.store import PartitionStore
 from ..runtime.tasks import restarting, start_task
 from .copies import from_fetch_response
 from .damaged_log import DamagedLog, LogChanged, Source
-from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start, has_witness, of_old_follower
+from .log_start import MAX_WAIT_AT_ZERO_S, MAX_WAIT_S, agreed_start, has_witness
 from .mending import FIRST_WARNING_S, LOG_CHANGED, MAX_PAUSE_S, Patience, mend, offset_to_cut
 from .tears import tear_to_cut
 
@@ -100,9 +98,6 @@ class ReplicaRepairs:
         )
         self._tasks: dict[object, asyncio.Task[None]] = {}
         self._writing = asyncio.Lock()
-        self._refused: dict[TopicPartition, set[int]] = {}
-        """For each partition, the brokers that answered the last repair request with
-        NOT_LEADER_OR_FOLLOWER, as the followers of an old release do."""
 
     def repair(self, name: TopicPartition) -> None:
         """Begin to repair a damaged log from the other replicas, unless that is under way."""
@@ -149,7 +144,6 @@ class ReplicaRepairs:
         if isinstance(first := self._find_damaged(name), Partition):
             log.error("partition %s is damaged: %s", first, first.damage)
         while replica := self._find_damaged(name):
-            self._refused.pop(name, None)
             try:
                 if isinstance(replica, Partition):
                     obstacle = await self._mend_loaded(replica)
@@ -177,8 +171,7 @@ class ReplicaRepairs:
     def _should_hand_over(self, partition: Partition) -> bool:
         holes = partition.log.holes
         is_uncommitted = any(each.end_offset > partition.high_watermark for each in holes)
-        is_refused = bool(self._refused.get(partition.log_name))
-        return partition.is_led_here and (is_uncommitted or is_refused)
+        return partition.is_led_here and is_uncommitted
 
     async def _mend_loaded(self, partition: Partition) -> str | None:
         damaged = DamagedLog(
@@ -266,7 +259,7 @@ class ReplicaRepairs:
 
         Another replica may still supply the missing batch. So the log waits until all of them have
         been answering (`is_answered`) for TEAR_WAIT_S. It does not wait if it has been elected
-        leader, or if a follower runs an old release that will never send batches.
+        leader.
         """
         if name[0] not in self._image.topics or not self._replicas.lease.is_valid:
             return True  # The metadata may be outdated.
@@ -276,7 +269,7 @@ class ReplicaRepairs:
         elif unloaded.answered_s is None:
             unloaded.answered_s = now_s
         is_early = unloaded.answered_s is None or now_s < unloaded.answered_s + TEAR_WAIT_S
-        return is_early and not self._is_elected(name) and not self._refused.get(name)
+        return is_early and not self._is_elected(name)
 
     def _is_elected(self, name: TopicPartition) -> bool:
         if (image := self._find_image(name)) is None or not self._replicas.lease.is_valid:
@@ -359,9 +352,6 @@ class ReplicaRepairs:
         while (claimed := check.claimed_start) is not None and not partition.is_removed:
             others = self._other_replicas(name)
             answers = await asyncio.gather(*(source(0, 1) for source in self._sources(name)))
-            for index, each in enumerate(others):
-                if each in self._refused.get(name, ()) and each in check.follower_ranges:
-                    answers[index] = of_old_follower(check.follower_ranges[each])
             first_offset = partition.log.segments[0].base_offset
             if self._loop.time() >= began_s + (MAX_WAIT_S if claimed else MAX_WAIT_AT_ZERO_S):
                 silent = {each for each, answer in zip(others, answers, strict=True) if not answer}
@@ -443,11 +433,6 @@ class ReplicaRepairs:
             topics=[FetchRequestTopic(topic_id=topic.topic_id, partitions=[wanted])],
         )
         response = await self._brokers.ask(broker_id, request, FetchResponse)
-        refused = self._refused.setdefault((topic.name, index), set())
-        refused.discard(broker_id)
         if response is None or not response.responses or not response.responses[0].partitions:
             return None
-        answer = response.responses[0].partitions[0]
-        if answer.error_code == int(ErrorCode.NOT_LEADER_OR_FOLLOWER):
-            refused.add(broker_id)
-        return from_fetch_response(answer, offset)
+        return from_fetch_response(response.responses[0].partitions[0])

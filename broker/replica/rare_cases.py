@@ -105,13 +105,7 @@ class StartCheck:
     replica then led, its followers would delete their records below it. See `repair/log_start.py`.
     """
 
-    __slots__ = (
-        "claimed_start",
-        "follower_ranges",
-        "had_checkpoint",
-        "leaving_earlier",
-        "may_lead",
-    )
+    __slots__ = ("claimed_start", "had_checkpoint", "leaving_earlier", "may_lead")
 
     def __init__(self, claimed_start: int | None = None, *, had_checkpoint: bool = True) -> None:
         self.claimed_start = claimed_start
@@ -127,10 +121,6 @@ class StartCheck:
         """The replicas that a reassignment was already removing before this replica could lead. The
         check of the log start still waits for them. It stops waiting only for replicas that an
         operator removes later."""
-        self.follower_ranges: dict[int, range] = {}
-        """By broker id, the offsets that each follower has, as its fetches show while our log start
-        is unconfirmed. This is used for followers of old releases, which cannot be asked
-        directly."""
 
 
 class Trouble:

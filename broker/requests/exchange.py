@@ -42,8 +42,7 @@ class Session:
     """The client of a connection. A forwarded request takes it along to the controller."""
 
     listener: str
-    """The name of the listener to which the client has connected; empty if a node of 0.2.0 has
-    forwarded the request."""
+    """The name of the listener to which the client has connected."""
     peer_host: str = "?"
     """The IP address of the client."""
     local_address: tuple[str, int] = ("", 0)

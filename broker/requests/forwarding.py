@@ -92,7 +92,7 @@ async def _forward(handle_here: Handle, exchange: Exchange, request: Any, contex
             response = cast(type[Any], response_class(api_key))
             return decode(response, memoryview(answer.response), version)[0]
         if isinstance(answer, Refused) and answer.error == ErrorCode.INVALID_REQUEST.name:
-            break  # The controller runs an earlier release, which lacks this API.
+            break  # A retry would be refused too.
         await asyncio.sleep(RETRY_S)
     result = handle_here(exchange, request, context)
     return await cast(Coroutine[Any, Any, Any], result) if isinstance(result, Coroutine) else result

@@ -69,9 +69,7 @@ class Denials:
         if not self._has_room(kind):
             self._lines.warn(log, None, "too many different requests are denied to log them all")
             return
-        if not principal:
-            advice = "a node of an earlier release forwarded the request: upgrade that node"
-        elif self._has_acls:
+        if self._has_acls:
             options = allow_options(principal, operation, resource_type, name)
             command = options and shell_command(ACL_ADD, options=options)
             advice = f"to allow it: {command}" if command else "see `minikafka acl add --help`"

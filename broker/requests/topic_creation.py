@@ -10,24 +10,15 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 
-from ...protocol.control import (
-    AutoCreateTopics,
-    CreateOffsetsTopic,
-    CreateTransactionsTopic,
-    Done,
-    Refused,
-)
+from ...protocol.control import AutoCreateTopics, Done, Refused
 from ...protocol.errors import ErrorCode
 from ..config.options import shown
 from ..controller import topics
 from ..controller.controller import ControllerUnavailable
-from ..coordinator.registry import OFFSETS_TOPIC, TRANSACTIONS_TOPIC
 from .context import Context
 from .forwarding import controller_of
 
 CREATION_TIMEOUT_MS = 5_000
-_OWN_REQUESTS = {OFFSETS_TOPIC: CreateOffsetsTopic(), TRANSACTIONS_TOPIC: CreateTransactionsTopic()}
-"""A controller of 0.2.0 would create these like ordinary topics after AutoCreateTopics."""
 
 log = logging.getLogger("minikafka.topic_creation")
 
@@ -46,9 +37,8 @@ async def create_topic(name: str, configs: Mapping[str, str], context: Context) 
 
 async def _plain(name: str, context: Context) -> Refused | None:
     controller = context.controller
-    command = _OWN_REQUESTS.get(name, AutoCreateTopics((name,)))
     try:
-        answer = await controller.send_request(command, CREATION_TIMEOUT_MS)
+        answer = await controller.send_request(AutoCreateTopics((name,)), CREATION_TIMEOUT_MS)
     except ControllerUnavailable as error:
         return Refused(ErrorCode.NOT_CONTROLLER.name, str(error))
     if isinstance(answer, Done):

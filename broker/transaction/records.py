@@ -7,7 +7,7 @@ Each key and value starts with its version. A null value is a tombstone: the tra
 expired. The topic is compacted by key, so only the newest record of each transactional id counts.
 
 This module writes the version that Kafka writes since KIP-890, and also reads version 0. It adds
-one tagged field, `previous_producer_epoch`, which Kafka and earlier releases skip.
+one tagged field, `previous_producer_epoch`, which Kafka skips.
 """
 
 from ...protocol.codec import array, field, message, struct

@@ -56,15 +56,3 @@ def test_a_fatal_error_needs_a_successor_or_an_expired_transaction(fenced):
     fence_after(11)
     with pytest.raises(AssertionError, match="unexplained fatal error"):
         fence_after(1)
-
-
-def test_a_known_fault_explains_only_the_transactions_that_began_with_it():
-    errors = ErrorCheck(10_000, lambda: 0, has_known_fault=iter([True, False]).__next__)
-    fenced = KafkaError.of(ErrorCode.PRODUCER_FENCED)
-    errors.started()
-    errors.begins()
-    errors.check(fenced)
-    errors.started()
-    errors.begins()
-    with pytest.raises(AssertionError):
-        errors.check(fenced)

@@ -5,7 +5,6 @@ transaction is committed or aborted as a whole, and each committed record was co
 """
 
 from collections.abc import Mapping, Sequence
-from functools import partial
 from pathlib import Path
 
 from .cluster_trial import REPLICAS, ClusterTrial
@@ -53,21 +52,14 @@ class TransactionTrial(ClusterTrial):
     def _begin_work(self) -> None:
         for transactions in self.transactions:
             client = WRITERS[transactions.name]
-            errors = self._error_check(client, WRITER_TIMEOUT_MS)
+            errors = ErrorCheck(WRITER_TIMEOUT_MS)
             self.load.begin(write_transactions, client, transactions, errors)
         for name, client in COPIERS.items():
             if client == "confluent":
                 self.load.begin(copy_in_process, name, self.copied)
             else:
-                errors = self._error_check(client, TRANSACTION_TIMEOUT_MS)
+                errors = ErrorCheck(TRANSACTION_TIMEOUT_MS)
                 self.load.begin(copy, client, name, self.copied, errors)
-
-    def _error_check(self, client: str, timeout_ms: int) -> ErrorCheck:
-        return ErrorCheck(timeout_ms, has_known_fault=partial(self._may_fence, client))
-
-    def _may_fence(self, client: str) -> bool:
-        """Whether a node has a known fault that can fence the producers of this client library."""
-        return False
 
     def _faults(self) -> Sequence[object]:
         faults = transaction_faults(self.cluster.bootstrap_servers, self.transactions)

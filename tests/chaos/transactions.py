@@ -96,19 +96,9 @@ class Transactions(Progress):
 
 
 class ErrorCheck:
-    """Decides whether the producers of one transactional id may get a fatal error.
+    """Decides whether the producers of one transactional id may get a fatal error."""
 
-    `has_known_fault` says whether a node runs a release that may fence them without a reason.
-    """
-
-    def __init__(
-        self,
-        timeout_ms: int,
-        clock: Callable[[], float] = time.monotonic,
-        has_known_fault: Callable[[], bool] = lambda: False,
-    ) -> None:
-        self._has_known_fault = has_known_fault
-        self._began_with_fault = False
+    def __init__(self, timeout_ms: int, clock: Callable[[], float] = time.monotonic) -> None:
         self._timeout_s = timeout_ms / 1000
         self._clock = clock
         self._began_s = inf
@@ -122,12 +112,11 @@ class ErrorCheck:
     def begins(self) -> None:
         """Note the start of a transaction."""
         self._began_s = self._clock()
-        self._began_with_fault = self._has_known_fault()
 
     def check(self, error: Exception) -> None:
         """Fail if the error is fatal and has no reason; otherwise a new producer follows."""
         has_expired = self._clock() - self._began_s > self._timeout_s
-        is_explained = has_expired or self._may_have_successor or self._began_with_fault
+        is_explained = has_expired or self._may_have_successor
         assert is_explained or not _is_fatal(error), f"unexplained fatal error: {error!r}"
         # The request of a start that has failed may still arrive, and fence the next producer.
         self._may_have_successor = not self._is_started
@@ -135,7 +124,7 @@ class ErrorCheck:
 
     def replaced(self) -> None:
         """Note that a new producer is about to start."""
-        self._is_started, self._began_s, self._began_with_fault = False, inf, False
+        self._is_started, self._began_s = False, inf
 
 
 def _is_fatal(error: Exception) -> bool:

@@ -9,12 +9,8 @@ from random import Random
 import pytest
 
 from minikafka import AdminClient
-from minikafka.broker.handlers.shared import repair_fetch
 from minikafka.broker.log.manifest import MANIFEST
-from minikafka.broker.repair.copies import LEADER
-from minikafka.protocol.errors import ErrorCode
 
-from ..sim.cluster import DATA_DIR
 from ..sim.crash import Way
 from .ledger import batches_from, stored
 from .repairs import FIRST_LOG, read_keys
@@ -94,31 +90,6 @@ def test_a_reassignment_ends_the_wait_for_a_replica_that_never_returns():
         await reassign(nodes, [1, 2])
         assert (await nodes.producer.send_and_wait("orders", b"value")).offset == 10
 
-    run(test)
-
-
-@pytest.mark.long_except("3")
-@pytest.mark.parametrize("replicas", [[1, 2], [1, 2, 3]], ids=len)
-def test_a_follower_of_an_earlier_release_restores_the_first_segment(replicas, monkeypatch):
-    read = repair_fetch._read
-
-    def read_as_leader_only(topic_id, asked, context):
-        found = read(topic_id, asked, context)
-        answers = context.config.node_id == 1 or getattr(found, "standing", None) == LEADER
-        return found if answers else ErrorCode.NOT_LEADER_OR_FOLLOWER
-
-    async def test(nodes):
-        await nodes.fill(replicas, min_insync_replicas="1")
-        for each in replicas[1:]:
-            await nodes.stop(each)
-        await nodes.stop(1)
-        for path in FIRST_LOG, f"{DATA_DIR}/{MANIFEST}":
-            nodes.machine(1).disk.lose(path)
-        await nodes.start(1, 2)
-        await asyncio.sleep(60)
-        await check_goes_on_at(nodes, 10)
-
-    monkeypatch.setattr(repair_fetch, "_read", read_as_leader_only)
     run(test)
 
 

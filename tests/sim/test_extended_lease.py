@@ -108,7 +108,7 @@ def test_a_leader_vouches_for_a_repair_only_with_the_lease_of_the_controller():
         request = fetch_request("orders", 0, topic_id=topic_id, max_wait_ms=0, min_bytes=0)
         request.replica_state = ReplicaState(replica_id=ANY_REPLICA_ID)
         response = await ask(leader, request, FetchResponse)
-        return from_fetch_response(response.responses[0].partitions[0], 0).standing
+        return from_fetch_response(response.responses[0].partitions[0]).standing
 
     async def story(world):
         await create(world, *world.machines)

@@ -1,4 +1,4 @@
-"""A cluster of 0.4.0 is upgraded node by node, and a batch of each node is damaged on the way."""
+"""A cluster is upgraded node by node, and a batch of each node is damaged on the way."""
 
 from contextlib import suppress
 from functools import partial
@@ -6,6 +6,7 @@ from functools import partial
 import pytest
 
 from minikafka import NewTopic, TopicPartition
+from minikafka.protocol.peer_release import PREVIOUS_RELEASE
 from minikafka.sync import Consumer, Producer
 from minikafka.testing.broker import Broker
 
@@ -13,10 +14,9 @@ from ..chaos.cluster_trial import is_in_sync
 from ..support import effort
 from ..support.agreement import Cluster, create_topics
 from ..support.leaders import make_leader
-from ..support.releases import unpack
+from ..support.releases import environment_of
 from ..support.waiting import DEADLINE_MS, block_until
 
-RELEASE = "0.4.0"
 TOPIC = "ledger"
 SEGMENT = f"{TOPIC}-0/{0:020d}.log"
 
@@ -48,8 +48,8 @@ def read(servers: str, count: int) -> list[tuple[int, bytes]]:
     "moment", effort.variants(["before", "while stopped", "after"], "while stopped")
 )
 def test_each_node_repairs_a_batch_during_its_upgrade(moment, tmp_path):
-    """The first node has only peers of the release, and the last one only upgraded peers."""
-    release = {"PYTHONPATH": str(unpack(RELEASE, tmp_path / "release"))}
+    """The first node has only old peers, and the last one only upgraded peers."""
+    release = environment_of(PREVIOUS_RELEASE, tmp_path)
     values: list[bytes] = []
     with Cluster("-c", "log.verify.interval.ms=1000", environment=release) as cluster:
         servers = cluster.bootstrap_servers

@@ -1,4 +1,4 @@
-"""Senders and workers of a release and of this version share a queue and its instructions."""
+"""Senders and workers of the previous release and of this version share a queue."""
 
 import os
 import subprocess
@@ -10,10 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from minikafka.protocol.peer_release import PREVIOUS_RELEASE
 from minikafka.tasks import Job, Queue
 from minikafka.testing import Broker, Queues
 
-from ..support.releases import LATEST, releases_since, unpack
+from ..support.releases import environment_of
 from ..support.waiting import DEADLINE_S, block_until
 
 PROGRAM = (sys.executable, Path(__file__).with_name("queue_program.py"))
@@ -87,13 +88,12 @@ class Deployment:
 
 
 @pytest.mark.slow
-@pytest.mark.long_except(f"{LATEST}-True-new")
+@pytest.mark.long_except("True-new")
 @pytest.mark.parametrize(
     ("share", "broker_version"), [(True, "old"), (True, "new"), (False, "new")]
 )
-@pytest.mark.parametrize("release", releases_since("0.4.0"))
-def test_an_upgrade_and_its_rollback_lose_no_job(release, share, broker_version, tmp_path):
-    versions = {"old": {"PYTHONPATH": str(unpack(release, tmp_path / "release"))}, "new": {}}
+def test_an_upgrade_and_its_rollback_lose_no_job(share, broker_version, tmp_path):
+    versions = {"old": environment_of(PREVIOUS_RELEASE, tmp_path), "new": {}}
     with ExitStack() as stack:
         broker = stack.enter_context(Broker(*SHORT_SESSIONS, environment=versions[broker_version]))
         common = {"MINIKAFKA_BOOTSTRAP": broker.bootstrap_servers, "SHARE": str(share)}
@@ -130,7 +130,7 @@ def test_workers_of_both_versions_obey_a_pause_and_a_cancellation(
     staying, leaving, share, tmp_path
 ):
     """The commands are those of the version that leaves; the other one has to drop the job."""
-    versions = {"old": {"PYTHONPATH": str(unpack(LATEST, tmp_path / "release"))}, "new": {}}
+    versions = {"old": environment_of(PREVIOUS_RELEASE, tmp_path), "new": {}}
     with ExitStack() as stack:
         broker = stack.enter_context(Broker(*SHORT_SESSIONS))
         stack.enter_context(Queues(broker))

@@ -1,4 +1,4 @@
-"""The steps of docs/security.md secure a running cluster of 0.2.0, and nothing is lost."""
+"""The steps of docs/security.md secure a running cluster, and nothing is lost."""
 
 import asyncio
 import re
@@ -13,6 +13,7 @@ from minikafka.cli.client_config import ClientConfig
 from minikafka.cli.command import Bootstrap
 from minikafka.cli.inspect.doctor import broker_findings
 from minikafka.protocol.control import ANSWERS, ReadEvents, WhoVotes
+from minikafka.protocol.peer_release import PREVIOUS_RELEASE
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 from minikafka.transport.connector import PLAINTEXT, Connector
@@ -165,7 +166,7 @@ async def secure(nodes: list[Node]) -> None:
 
 @pytest.mark.long
 def test_a_cluster_is_upgraded_and_secured_node_by_node_under_load(tmp_path):
-    unpack("0.2.0", tmp_path / "release")
+    unpack(PREVIOUS_RELEASE, tmp_path / "release")
     files = {
         "secret": "a secret of sixteen bytes and more",
         "node.pem": "".join(identity()),

@@ -43,7 +43,7 @@ def creating(name: str, partitions: int = 1) -> Callable[[Image], CommandResult]
 async def populated(data_dir: Path, files: Files | None = None) -> Controller:
     """A controller after some commands."""
     controller = await started(data_dir, files)
-    registration = RegisterBroker(1, "", "", 0, "", 0, True)
+    registration = RegisterBroker(1, "", "", 0, True)
     await controller.submit(
         lambda image: register_broker(image, CONFIG, registration, 1, BrokerState.UNFENCED)
     )

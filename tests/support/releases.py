@@ -29,6 +29,11 @@ def releases_since(first: str) -> list[str]:
     return RELEASES[RELEASES.index(first) :]
 
 
+def environment_of(release: str, directory: Path) -> dict[str, str]:
+    """Unpack a release, and return the environment in which programs have its version."""
+    return {"PYTHONPATH": str(unpack(release, directory / release))}
+
+
 def intended_breaks(stored: Path) -> set[str]:
     """Return the differences from the recorded surface for which the changelog has a step."""
     return set((stored / "intended_breaks.txt").read_text().splitlines())

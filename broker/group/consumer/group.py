@@ -169,7 +169,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
         return max(self._assignors, key=votes.__getitem__)
 
     def heartbeat(self, heartbeat: ConsumerHeartbeat, now_ms: int) -> Reply | Refusal:
-        """Let a member join, stay or leave. It may repeat an expression of an earlier release."""
+        """Let a member join, stay or leave. It may keep a stored regex that exceeds the limits."""
         regex, member = heartbeat.regex, self.members.get(heartbeat.member_id)
         is_new = member is None or member.regex != regex
         if regex and is_new and isinstance(refusal := _matcher(regex), Refusal):
@@ -345,7 +345,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
             return False
         self._fresh_regexes.add(regex)
         before, matches = self.matches.get(regex), _matcher(regex)
-        if isinstance(matches, Refusal):  # An earlier release has accepted it.
+        if isinstance(matches, Refusal):  # A stored expression may exceed the present limits.
             matches = (before or frozenset[str]()).__contains__
         topics = frozenset(filter(heartbeat.may_describe, filter(matches, self._image.topics)))
         if topics == before:

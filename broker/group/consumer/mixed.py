@@ -11,11 +11,6 @@ The coordinator takes the role of the classic members' leader, and translates th
                 response is the member epoch
     SyncGroup   returns the member's current assignment
     Heartbeat   returns REBALANCE_IN_PROGRESS if the member can take a step towards its target
-
-The first record of a consumer group is that of an empty classic group. Releases before 0.3.0 skip
-all others. Without this one, they would see offsets that never had a group, and expire them by
-their age. It also hides the records of an earlier consumer group, which these releases never
-delete. Kafka replaces such a group when it reads the next record.
 """
 
 from collections import deque
@@ -32,7 +27,7 @@ from ....protocol.consumer_protocol import (
 from ....protocol.errors import ErrorCode, Refusal
 from ....protocol.primitives import ProtocolError
 from ..classic.group import ClassicGroup, Join, Joined, Member, Sync, Synced
-from ..classic.records import GroupMetadataValue, MemberMetadata, encode_group
+from ..classic.records import GroupMetadataValue, MemberMetadata
 from ..kind import Identity
 from ..modern.group import FIRST_EPOCH, JOIN_EPOCH
 from ..modern.records import PartitionId
@@ -42,7 +37,6 @@ from .records import ClassicMemberMetadata, ClassicProtocol
 
 NOT_JOINED = "has not joined again in time"
 NOT_SYNCED = "has not requested its partitions in time"
-NO_TIMESTAMP = -1
 MAX_OFFERED_IDS = 1000
 
 
@@ -50,22 +44,12 @@ class MixedGroup(ConsumerGroup):
     """A consumer group that also serves the classic protocol."""
 
     _classic_count = 0
-    needs_first_record = False
-    """Whether the next records are the first ones of this group in the log."""
-
-    def take_records(self, wall_ms: int) -> list[tuple[bytes, bytes | None]]:
-        """Return the keys and values of the records for all changes since the last call."""
-        changes = super().take_records(wall_ms)
-        if self.needs_first_record:
-            self.needs_first_record = False
-            empty = GroupMetadataValue(
-                protocol_type="", generation=0, protocol=None, leader=None, members=[]
-            )
-            changes.insert(0, (group_key(self.group_id), encode_group(empty, NO_TIMESTAMP)))
-        return changes
 
     def stored_keys(self) -> list[bytes]:
-        """Return the keys of all records of the group, in the order for their tombstones."""
+        """Return the keys of all records of the group, in the order for their tombstones.
+
+        A stored consumer group may begin with the record of an empty classic group.
+        """
         return [*super().stored_keys(), group_key(self.group_id)]
 
     @cached_property

@@ -122,7 +122,6 @@ class ConsumerGroups(ModernGroups[MixedGroup]):
     def _replace(self, shard: GroupShard, state: GroupState, group: MixedGroup) -> list[bytes]:
         classic = state.group
         keys = super()._replace(shard, state, group)
-        group.needs_first_record = True
         if isinstance(classic, ClassicGroup) and not classic.is_empty:
             log.info("group %s: changes to the consumer protocol", loggable(group.group_id))
             self._classic.retire(shard, state, classic)

@@ -2,7 +2,7 @@
 
 from ....protocol.errors import ErrorCode
 from ...controller.command import Command, CommandResult
-from ...controller.features import FORMAT_WITH_SECURITY, refuse_format, with_needed_format
+from ...controller.features import with_needed_format
 from ...requests.context import Context
 
 NO_AUTHORIZER = CommandResult(
@@ -21,9 +21,6 @@ def invalid(error: ValueError) -> CommandResult:
 async def submit(command: Command, context: Context) -> CommandResult:
     """Execute a command that changes users or ACLs, in the storage format that has them."""
     controller, own_id = context.controller, context.config.node_id
-    refused = refuse_format(FORMAT_WITH_SECURITY, controller.image, own_id, controller.voters)
-    if refused and not controller.is_active:  # A controller of an earlier release lacks the API.
-        return refused
     return await controller.submit(
         lambda image: with_needed_format(command(image), image, own_id, controller.voters)
     )

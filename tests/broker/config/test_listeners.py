@@ -19,8 +19,6 @@ from minikafka.broker.metadata.image import Image
 from minikafka.broker.metadata.records import BrokerRegistered
 from minikafka.broker.network.server import Server
 from minikafka.broker.security.exposure import check_membership
-from minikafka.protocol.control import NODE_REQUESTS, ListenerAddress, RegisterBroker
-from minikafka.protocol.control_frame import SIZE, decode, encode
 
 from ...support.listeners import NO_LISTEN, advertised
 from ..clusters import Cluster
@@ -97,14 +95,6 @@ async def test_a_cluster_advertises_the_same_listener_of_all_brokers(tmp_path: P
         assert await advertised(nodes.nodes[3].client_address) == internal
     finally:
         await nodes.stop()
-
-
-def test_a_registration_of_an_earlier_version_has_no_listeners() -> None:
-    registration = RegisterBroker(1, "i", "h", 1, "h", 2, True, (ListenerAddress("A", "a", 3),))
-    frame = encode(registration, "c")[SIZE.size :]
-    assert decode(frame, NODE_REQUESTS) == ("c", registration)
-    earlier = frame.replace(b"\xa9listeners", b"\xa9forgotten")
-    assert decode(earlier, NODE_REQUESTS)[1] == RegisterBroker(1, "i", "h", 1, "h", 2, True)
 
 
 def test_a_broker_without_this_listener_has_its_only_address() -> None:

@@ -61,7 +61,7 @@ class Cluster:
         """Return the registration of a new process of a broker."""
         self.incarnations += 1
         name = f"{broker_id} for the {self.incarnations}. time"
-        return RegisterBroker(broker_id, name, "h", 1, "h", 2, is_lossless)
+        return RegisterBroker(broker_id, name, "h", 1, is_lossless)
 
     async def ask(self, question: Any, connection: Any = "a connection") -> Any:
         """Return the response of the active controller."""

@@ -46,6 +46,7 @@ from minikafka.protocol.control import (
     AlterPartition,
     FaultyReplica,
     IsrMember,
+    LogDetails,
     LogEnd,
     PartitionIsr,
     RegisterBroker,
@@ -122,7 +123,7 @@ class Story:
         """A process begins; each is another incarnation."""
         epoch = self.next_epoch
         self.next_epoch += 1
-        registration = RegisterBroker(broker_id, f"i{epoch}", "h", 1, "h", 2, is_lossless)
+        registration = RegisterBroker(broker_id, f"i{epoch}", "h", 1, is_lossless)
         directory_id = f"d{self.disks.get(broker_id)}"
         registration = replace(registration, directory_id=directory_id, has_crashed=has_crashed)
         return self.commit(
@@ -141,6 +142,7 @@ class Story:
         topic_id, leader_epoch = self.image.topics["orders"].topic_id, self.partition.leader_epoch
         ends = (LogEnd(topic_id, 0, leader_epoch, last_epoch, end_offset),)
         epoch = self.image.brokers[broker_id].epoch
+        fields.setdefault("details", (LogDetails(last_epoch),))
         self.log_ends.add(ReportLogEnds(broker_id, epoch, ends, **fields))
         self.commit(result_of(elect_longest_logs(self.image, self.config, ends, self.log_ends)))
 

@@ -7,7 +7,6 @@ import pytest
 
 from minikafka.broker.controller import brokers, controller
 from minikafka.broker.controller.brokers import unregister_broker
-from minikafka.broker.controller.features import finalized_features
 from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.raft import metadata_log
 from minikafka.broker.raft.messages import NO_NODE
@@ -25,7 +24,6 @@ from minikafka.protocol.control import (
     Registered,
     ReservedProducerIds,
     ReserveProducerIds,
-    SupportedFeature,
 )
 
 from ...support.waiting import until
@@ -67,23 +65,6 @@ async def test_a_registration_is_repeated_after_a_lost_response(tmp_path: Path) 
     assert await cluster.ask(registration) == first
     assert cluster.controller.end_offset == offset
     assert cluster.image.is_alive(2)
-
-
-async def test_a_heartbeat_adds_features_that_an_earlier_release_has_not_stored(
-    tmp_path: Path,
-) -> None:
-    cluster = await Cluster.begin(tmp_path)
-    await cluster.live(1, 2)
-    assert finalized_features(cluster.image) == {}
-    for broker_id in (1, 2):
-        epoch, offset = cluster.image.brokers[broker_id].epoch, cluster.controller.end_offset
-        features = (SupportedFeature("transaction.version", 2), SupportedFeature("later", 1))
-        beat = Heartbeat(broker_id, epoch, offset, False, features)
-        for _ in range(2):
-            assert await cluster.ask(beat) == HeartbeatAnswer(is_fenced=False, may_leave=False)
-        assert cluster.controller.end_offset == offset + 1
-    assert finalized_features(cluster.image) == {"transaction.version": 2}
-    cluster.duties.end()
 
 
 async def test_a_second_process_with_the_same_id_must_wait(tmp_path: Path) -> None:

@@ -21,14 +21,14 @@ from .story import Story, result_of
 
 def test_a_repeated_registration_changes_nothing() -> None:
     story = Story()
-    again = RegisterBroker(2, story.image.brokers[2].incarnation, "h", 1, "h", 2, is_lossless=False)
+    again = RegisterBroker(2, story.image.brokers[2].incarnation, "h", 1, is_lossless=False)
     decision = result_of(register_broker(story.image, story.config, again, 99, BrokerState.FENCED))
     assert (decision.records, decision.value) == ([], 2)
 
 
 def test_a_registration_without_an_incarnation_is_always_new() -> None:
     story = Story((1,))
-    nameless = RegisterBroker(1, "", "", 0, "", 0, is_lossless=True)
+    nameless = RegisterBroker(1, "", "", 0, is_lossless=True)
     for epoch in (99, 100):
         decision = story.commit(
             result_of(
@@ -81,7 +81,7 @@ def test_a_copy_from_before_the_last_registration_is_not_eligible() -> None:
     for event in ("restart 2", "unfence 2", "isr 1 2", "fence 2"):
         story.play(event)
     assert story.partition.elr == (2,)
-    copy = RegisterBroker(2, "copy", "h", 1, "h", 2, is_lossless=True, previous_epoch=old_epoch)
+    copy = RegisterBroker(2, "copy", "h", 1, is_lossless=True, previous_epoch=old_epoch)
     story.commit(
         result_of(register_broker(story.image, story.config, copy, 99, BrokerState.FENCED))
     )
@@ -93,7 +93,7 @@ def test_a_clean_shutdown_of_the_first_release_stays_eligible() -> None:
     story = Story()
     for event in ("isr 1 2", "fence 2"):
         story.play(event)
-    again = RegisterBroker(2, "again", "h", 1, "h", 2, is_lossless=True, previous_epoch=90)
+    again = RegisterBroker(2, "again", "h", 1, is_lossless=True, previous_epoch=90)
     story.commit(
         result_of(register_broker(story.image, story.config, again, 99, BrokerState.FENCED))
     )

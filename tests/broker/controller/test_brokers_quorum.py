@@ -31,7 +31,7 @@ def live(node: ControllerNode, life: int = 1, config: BrokerConfig = CONFIG) -> 
     controller = node.controller
     BrokerLifecycle(controller, LiveConfig(config, controller.image), node.id)
     name = f"{node.id} for the {life}. time"
-    registration = RegisterBroker(node.id, name, "h", node.id, "h", 10 + node.id, is_lossless=True)
+    registration = RegisterBroker(node.id, name, "h", node.id, is_lossless=True)
     return BrokerSession(controller, config, registration)
 
 

@@ -166,7 +166,9 @@ def test_a_damaged_first_batch_of_an_epoch_does_not_cost_the_end_of_the_longer_l
 
 
 @pytest.mark.parametrize(("offset", "leader"), [(8, 2), (9, 3)])
-def test_an_eligible_log_of_release_0_6_0_is_compared_by_its_end(offset: int, leader: int) -> None:
+def test_an_eligible_log_without_epoch_starts_is_compared_by_its_end(
+    offset: int, leader: int
+) -> None:
     assert leader_among(EpochStart(2, offset, 78, False)) == leader
 
 
@@ -257,7 +259,7 @@ def after_crashes(story: Story) -> Story:
 def leader_among(longer: EpochStart, eligible: EpochStart | None = None) -> int:
     """Return the leader if the eligible broker 2 has 9 records, and broker 3 has 12."""
     story = after_crashes(Story())
-    details = (LogDetails(1, epoch_starts=(eligible,)),) if eligible else ()
+    details = (LogDetails(1, epoch_starts=(eligible,) if eligible else ()),)
     story.report(2, last_epoch=1, end_offset=9, details=details)
     details = (LogDetails(longer.epoch, epoch_starts=(longer,)),)
     story.report(3, last_epoch=longer.epoch, end_offset=12, details=details)

@@ -25,7 +25,7 @@ NAMES = ["a.b", "a_b", "A.b", "c", "d", "e", "no/name", OFFSETS_TOPIC]
 def cluster(limit: int | None = None) -> tuple[Image, ReplicaLimits]:
     image, limits = Image(), ReplicaLimits()
     limits.by_broker[1] = limit
-    registration = RegisterBroker(1, "", "", 0, "", 0, True)
+    registration = RegisterBroker(1, "", "", 0, True)
     apply(image, result_of(register_broker(image, CONFIG, registration, 1, BrokerState.UNFENCED)))
     return image, limits
 

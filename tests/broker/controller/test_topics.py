@@ -50,7 +50,7 @@ def image_of(*topics: NewTopic, brokers: tuple[int, ...] = (1,)) -> Image:
 
 def registered(image: Image, broker_id: int, epoch: int, is_lossless: bool = True) -> CommandResult:
     """A broker that is alone, or the active controller's, starts."""
-    registration = RegisterBroker(broker_id, "", "", 0, "", 0, is_lossless)
+    registration = RegisterBroker(broker_id, "", "", 0, is_lossless)
     return result_of(register_broker(image, CONFIG, registration, epoch, BrokerState.UNFENCED))
 
 

@@ -51,7 +51,7 @@ async def test_the_first_request_creates_the_topic_for_transactions(node: Served
     assert (topic.name, topic.is_internal) == ("__transaction_state", True)
 
 
-async def test_a_broker_of_an_earlier_release_prevents_transactions(node: ServedNode) -> None:
+async def test_a_broker_without_the_feature_prevents_transactions(node: ServedNode) -> None:
     register(node, OTHER, features={})
     answer = await node.call(FindCoordinatorRequest(key="t", key_type=TRANSACTION), 3)
     assert answer.error_code == ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED

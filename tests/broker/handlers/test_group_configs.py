@@ -72,7 +72,7 @@ async def test_only_a_stored_option_enters_storage_format_4(node: ServedNode) ->
 
 
 @pytest.mark.parametrize("validate_only", [False, True])
-async def test_a_node_of_an_earlier_release_prevents_them(node, validate_only: bool) -> None:
+async def test_a_node_without_their_storage_format_prevents_them(node, validate_only: bool) -> None:
     register(node, OTHER, features={})
     error = await error_of(node, LIMIT, "3", validate_only=validate_only)
     assert (error, await own_options(node)) == (ErrorCode.UNSUPPORTED_VERSION, {})

@@ -10,7 +10,6 @@ from minikafka.protocol.errors import ErrorCode
 
 from ...support.parts import parts_of
 from ..in_process import ServedNode, as_after_kill, serving
-from .other_brokers import OTHER, register
 
 REQUEST = InitProducerIdRequest(transactional_id=None, transaction_timeout_ms=60_000)
 
@@ -52,14 +51,6 @@ async def test_no_id_is_returned_again_after_a_restart(tmp_path: Path, end: str)
             data_dir = as_after_kill(data_dir)
     async with serving(data_dir) as node:
         assert not set(first) & set(await ids_of(node, 3))
-
-
-async def test_a_broker_of_an_earlier_release_prevents_transactions(node: ServedNode) -> None:
-    register(node, OTHER, features={})
-    request = InitProducerIdRequest(transactional_id="payments", transaction_timeout_ms=60_000)
-    answer = await node.call(request)
-    assert answer.error_code == ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-    assert (answer.producer_id, answer.producer_epoch) == (-1, -1)
 
 
 @pytest.mark.parametrize(("producer_id", "epoch"), [(5, -1), (-1, 0)])

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from minikafka.broker.log.deletion import DELETED_ENDING, delete_logs
+from minikafka.broker.log.deletion import delete_logs
 from minikafka.broker.log.files import DirectoryInUse, DiskFull, File, Files, StorageFailed
 from minikafka.broker.log.trash import TRASH
 
@@ -83,16 +83,6 @@ def test_a_move_is_atomic_for_a_kill_after_any_step_even_of_the_next_start(disk)
             start(each)
             assert contents(each) == (before if each.isdir(LOG) else after)
             assert not each.isdir(f"/data/{TRASH}")
-
-
-def test_older_releases_remove_the_trash_and_find_no_records_without_their_topic_id(disk):
-    assert TRASH.endswith(DELETED_ENDING)
-    files = start(disk)
-    held, kills = open_log(files), kills_of(disk)
-    delete_logs(files, [LOG])
-    for killed in kills:
-        SimulatedFiles(killed).remove_directory(f"/data/{TRASH}")
-        assert killed.lexists(held[-1].path) or not any(killed.lexists(each.path) for each in held)
 
 
 def test_a_log_is_created_again_while_its_deleted_files_are_open(disk):

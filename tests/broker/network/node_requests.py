@@ -15,7 +15,7 @@ NONCE = bytes(range(NONCE_BYTES))
 END = EpochAndOffset(9, 9)
 WRITING = [
     WhoVotes(),
-    RegisterBroker(2, "i", "h", 1, "h", 2, is_lossless=True),
+    RegisterBroker(2, "i", "h", 1, is_lossless=True),
     Heartbeat(1, 2, 3, wants_to_leave=True),
     AutoCreateTopics(("orders",)),
     Forward(19, 7, "c", "h", b""),

@@ -15,7 +15,7 @@ DAY_MS = 86_400_000
 WARNING = "deletes nothing by age"
 
 
-def compare(clock: ClusterClock, cluster_time_ms: int | None) -> None:
+def compare(clock: ClusterClock, cluster_time_ms: int) -> None:
     clock.compare(clock.read(), cluster_time_ms)
 
 
@@ -60,7 +60,7 @@ def test_a_jump_counts_before_the_next_comparison():
 def test_a_wrong_node_uses_the_time_of_the_cluster_until_its_own_is_right(error_ms, caplog):
     system, right_ms = SetClock(SetClock().now + error_ms), SetClock().now
     clock = ClusterClock(system)
-    for cluster_time_ms in (right_ms, right_ms, UNKNOWN_TIME, None):
+    for cluster_time_ms in (right_ms, right_ms, UNKNOWN_TIME):
         compare(clock, cluster_time_ms)
         assert (clock.now_ms(), clock.is_trusted()) == (right_ms, False)
     assert caplog.text.count(WARNING) == 1
@@ -76,12 +76,6 @@ def test_a_late_response_does_not_make_a_clock_wrong():
     sent = clock.read()
     system.advance(DAY_MS)
     clock.compare(sent, sent.time_ms)
-    assert clock.is_trusted()
-
-
-def test_a_node_trusts_its_clock_under_a_controller_that_does_not_compare():
-    clock = ClusterClock(SetClock())
-    compare(clock, None)
     assert clock.is_trusted()
 
 

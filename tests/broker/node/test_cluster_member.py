@@ -243,7 +243,7 @@ async def test_the_wait_for_an_id_in_use_begins_again_with_each_controller():
 
     controller = SimpleNamespace(epoch=0, request_decision=send_request)
     config = replace(CONFIG, broker_session_timeout_ms=20)
-    session = BrokerSession(controller, config, RegisterBroker(2, "i", "h", 1, "", 0, True))
+    session = BrokerSession(controller, config, RegisterBroker(2, "i", "h", 1, True))
     assert await session._register() == 7
 
 
@@ -274,7 +274,7 @@ def test_a_heartbeat_that_renews_no_lease_is_repeated_soon(failure):
             send_request=send_request,
         )
         config = replace(CONFIG, broker_heartbeat_interval_ms=2000)
-        session = BrokerSession(controller, config, RegisterBroker(2, "i", "h", 1, "", 0, True))
+        session = BrokerSession(controller, config, RegisterBroker(2, "i", "h", 1, True))
         await session.register()
         await asyncio.sleep(5)
         await session.stop()

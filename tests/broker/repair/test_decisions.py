@@ -10,14 +10,12 @@ from minikafka.broker.log.recovery import Confirmed
 from minikafka.broker.log.salvage import filler, padding
 from minikafka.broker.log.scan import NO_GAPS
 from minikafka.broker.repair.comparing import compare
-from minikafka.broker.repair.copies import LEADER, LOADED, UNLOADED, from_fetch_response
+from minikafka.broker.repair.copies import LEADER, LOADED, UNLOADED
 from minikafka.broker.repair.filling import Filling
 from minikafka.broker.repair.log_start import agreed_start
 from minikafka.broker.repair.mending import mend
 from minikafka.broker.repair.replicas import ReplicaRepairs
-from minikafka.broker.repair.tears import tear_to_cut
 from minikafka.broker.replica.manager import Faults
-from minikafka.protocol.api.fetch import FetchResponsePartition
 from minikafka.protocol.batch import read_header
 from minikafka.protocol.primitives import NO_EPOCH
 
@@ -75,16 +73,6 @@ async def test_which_batch_fills_a_hole(case):
     assert taken == (theirs[1:2] if expected == "taken" else [])
     assert damaged.diverging_offset == (1 if expected == "diverges" else None)
     assert filling.is_compacted_elsewhere == (expected == "copies")
-
-
-async def test_a_leader_of_an_earlier_release_decides_about_a_tear():
-    async def old_leader(offset, max_bytes):
-        return from_fetch_response(FetchResponsePartition(high_watermark=1), offset)
-
-    damaged = damaged_log("135", old_leader)
-    damaged.unloaded.torn_offset = 1
-    await mend(damaged)
-    assert await tear_to_cut(damaged, may_wait=True) == 1
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ import pytest
 from minikafka.broker.log.files import CorruptLog, StorageError, StorageFailed
 from minikafka.broker.raft.link import ControllerUnavailable
 from minikafka.broker.repair.copies import LEADER, LOADED
-from minikafka.broker.repair.metadata import MetadataRepair, NoSourceInCluster
+from minikafka.broker.repair.metadata import MetadataRepair
 from minikafka.protocol.control import Refused
 
 from .damaged_logs import PATH, batches, damaged_log, source
@@ -79,12 +79,8 @@ async def test_a_divergence_counts_although_the_leader_resigns_during_the_attemp
     assert voter.files.read_bytes(PATH) == b"".join(batches("13"))
 
 
-async def test_a_start_gives_up_only_if_all_voters_are_too_old_or_its_disk_has_failed():
-    old = Refused("UNSUPPORTED_VERSION", "")
-    voter = voter_beside(old, old)
-    with pytest.raises(NoSourceInCluster):
-        await voter.repair.repair_unloaded(voter.unloaded, is_end_saved=True)
-    voter = voter_beside(old, source(batches("135")))
+async def test_a_start_gives_up_only_if_its_disk_has_failed():
+    voter = voter_beside(Refused("KAFKA_STORAGE_ERROR", ""), source(batches("135")))
     voter.state.before_truncation.side_effect = [StorageError("full"), StorageFailed("EIO")]
     with pytest.raises(StorageFailed):
         await voter.repair.repair_unloaded(voter.unloaded, is_end_saved=True)

@@ -8,14 +8,12 @@ import pytest
 
 from minikafka.broker.log.files import CorruptLog, StorageError, StorageFailed
 from minikafka.broker.log.recovery import Confirmed
-from minikafka.broker.log.scan import MAX_OFFSET, NO_GAPS, Gaps
+from minikafka.broker.log.scan import NO_GAPS, Gaps
 from minikafka.broker.repair import replicas
 from minikafka.broker.repair.copies import LEADER, LOADED, from_fetch_response, to_fetch_response
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.replica.rare_cases import StartCheck, Trouble
-from minikafka.protocol.api.fetch import FetchResponsePartition
 from minikafka.protocol.control import Batches
-from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import NO_EPOCH
 
 from .damaged_logs import PATH, batches, damaged_log, source, starts_at
@@ -97,12 +95,9 @@ async def test_a_loaded_replica_is_repaired_only_if_it_stays_whole(node, meanwhi
 
 
 @pytest.mark.parametrize("leads", [True, False])
-@pytest.mark.parametrize(
-    ("high_watermark", "refused", "helps"), [(1, [], True), (2, [], False), (2, [2], True)]
-)
-def test_a_leader_hands_over_only_if_that_helps(node, leads, high_watermark, refused, helps):
+@pytest.mark.parametrize(("high_watermark", "helps"), [(1, True), (2, False)])
+def test_a_leader_hands_over_only_if_that_helps(node, leads, high_watermark, helps):
     node.partition.configure_mock(is_led_here=leads, high_watermark=high_watermark)
-    node.repairs._refused[NAME] = set(refused)
     assert node.repairs._should_hand_over(node.partition) is (leads and helps)
 
 
@@ -151,39 +146,6 @@ async def test_how_long_a_log_start_waits_for_others(
     assert partition.let_lead.call_count == node.manager.changed_role.call_count == 1 + leads_early
 
 
-@pytest.mark.parametrize(
-    ("offsets", "agreed"), [(range(2, 3), 2), (range(3), 0), (range(0), 1)], ids=str
-)
-async def test_an_old_follower_ends_the_wait_for_a_silent_one_only_if_it_has_records(
-    node, monkeypatch, offsets, agreed
-):
-    monkeypatch.setattr(replicas, "MAX_WAIT_S", 0)
-    monkeypatch.setattr(replicas, "move_start", node.move_start)
-    node.sources = [mock.AsyncMock(side_effect=[None, each]) for each in (None, starts_at(1))]
-    node.repairs._refused, partition = {NAME: {2}}, node.partition
-    partition.start_check.claimed_start = 2
-    partition.start_check.follower_ranges = {2: offsets}
-    partition.start_agreed = lambda: setattr(partition.start_check, "claimed_start", None)
-    await node.repairs._compare_start(partition)
-    node.move_start.assert_called_once_with(partition, agreed)
-
-
 def test_a_fetch_response_carries_all_fields():
     answer = Batches(b"data", 3, 2, 0, 5, 6, LOADED)
-    assert from_fetch_response(to_fetch_response(0, answer), 1) == answer
-
-
-@pytest.mark.parametrize(
-    ("code", "offset", "expected"),
-    [
-        (ErrorCode.NONE, 3, Batches(b"", 3, 2, 0, 5, MAX_OFFSET, LEADER)),
-        (ErrorCode.OFFSET_OUT_OF_RANGE, 1, Batches(b"", 2, 2, 0, 0, MAX_OFFSET, LEADER)),
-        (ErrorCode.OFFSET_OUT_OF_RANGE, 9, Batches(b"", 9, 2, 0, 0, 9, LEADER)),
-        (ErrorCode.NOT_LEADER_OR_FOLLOWER, 3, None),
-    ],
-)
-def test_the_response_of_an_earlier_release_is_that_of_a_leader(code, offset, expected):
-    response = FetchResponsePartition(
-        partition_index=0, error_code=code, high_watermark=5, log_start_offset=2, records=None
-    )
-    assert from_fetch_response(response, offset) == expected
+    assert from_fetch_response(to_fetch_response(0, answer)) == answer

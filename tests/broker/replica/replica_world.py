@@ -510,7 +510,7 @@ class World:
         self, broker_id: int, incarnation: str, *, is_lossless: bool
     ) -> CommandResult:
         registration = RegisterBroker(
-            broker_id, incarnation, f"host-{broker_id}", 9092, "", 0, is_lossless
+            broker_id, incarnation, f"host-{broker_id}", 9092, is_lossless
         )
         epoch = len(self.log)
         return result_of(

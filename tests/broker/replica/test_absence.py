@@ -10,7 +10,6 @@ from minikafka.broker.metadata.records import BrokerState
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.compactor import Compactor
 from minikafka.broker.runtime.process import ExpirationClock
-from minikafka.protocol.api.fetch import SnapshotId
 from minikafka.protocol.markers import Marker
 
 from ...support.stores import committed
@@ -82,15 +81,12 @@ class Compacted(World):
         offsets = {each.offset for each in records_in(self.partition(broker_id).log)}
         return [3 in offsets, 4 in offsets]
 
-    def catch_up(self, *, is_old_leader: bool = False) -> None:
+    def catch_up(self) -> None:
         """Let broker 3 fetch everything; it must then serve the right records."""
         for _ in range(30):
             question = self.ask(3)
             assert question is not None
-            answer = self.answer(question)
-            if is_old_leader:
-                answer.snapshot_id = SnapshotId()
-            self.hear(question, answer)
+            self.hear(question, self.answer(question))
         follower, leader = self.partition(3), self.partition(self.now.leader)
         assert follower.last_stable_offset == leader.log.log_end_offset
         has_tombstone = self.has_removals(3)[1]
@@ -124,7 +120,7 @@ def test_with_all_replicas_in_sync_they_go_after_delete_retention_ms(world: Comp
     assert [world.has_removals(each) for each in (1, 2, 3)] == [[False, False]] * 3
 
 
-@pytest.mark.parametrize("event", ["none", "election", "restart", "old leader"])
+@pytest.mark.parametrize("event", ["none", "election", "restart"])
 def test_after_a_longer_absence_the_partition_is_copied_again(world: Compacted, event: str) -> None:
     world.purge(2 if event == "election" else 1)
     if event == "election":
@@ -142,7 +138,7 @@ def test_after_a_longer_absence_the_partition_is_copied_again(world: Compacted, 
     if event in ("election", "restart"):
         other = 3 - world.now.leader
         world.fetch(other, rounds=3)
-    world.catch_up(is_old_leader=event == "old leader")
+    world.catch_up()
     assert list(world.kept_aside(3).values()) == [[b"value"]] * 3
 
 

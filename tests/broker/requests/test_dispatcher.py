@@ -4,7 +4,6 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
-import msgpack
 import pytest
 import pytest_asyncio
 
@@ -12,7 +11,6 @@ from minikafka.broker.handlers.shared import produce_shortcut
 from minikafka.broker.metrics.request_times import RequestTimes
 from minikafka.broker.requests import forwarding
 from minikafka.broker.requests.exchange import Exchange
-from minikafka.protocol import control_frame
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,
     CreateTopicsRequestTopic,
@@ -147,10 +145,3 @@ async def test_the_failure_of_a_forwarded_request_is_raised(node: ServedNode) ->
     )
     with pytest.raises(ZeroDivisionError):
         await answer(node)
-
-
-def test_a_request_that_0_2_0_forwards_has_no_listener() -> None:
-    fields = msgpack.unpackb(control_frame.encode(QUESTION, "cluster")[4:])
-    del fields["listener"]
-    _, question = control_frame.decode(msgpack.packb(fields), {"Forward": Forward})
-    assert question == Forward(19, 7, "c", "127.0.0.1", QUESTION.request, "")

@@ -1,0 +1,34 @@
+"""Which nodes are too old to work with."""
+
+import msgpack
+import pytest
+
+from minikafka.protocol.control import NODE_ANSWERS
+from minikafka.protocol.control_frame import decode
+from minikafka.protocol.peer_release import HOW_TO_UPGRADE, PREVIOUS_RELEASE, refuse_release
+from minikafka.protocol.primitives import ProtocolError
+
+
+@pytest.mark.parametrize(
+    ("peer_release", "upgraded_from", "is_refused"),
+    [
+        ("", "0.9.0", True),
+        ("0.10.2", PREVIOUS_RELEASE, True),
+        ("", PREVIOUS_RELEASE, False),
+        ("", "", False),
+        (PREVIOUS_RELEASE, "0.9.0", False),
+        ("10.0.0rc1", "0.9.0", False),
+        ("9" * 5000 + ".0.0", "", False),
+    ],
+    ids=lambda each: str(each)[:9],
+)
+def test_a_node_that_names_no_release_has_that_of_the_data_directory(
+    peer_release, upgraded_from, is_refused
+):
+    assert (refuse_release(peer_release, upgraded_from) is not None) == is_refused
+
+
+def test_the_error_for_a_missing_field_says_how_to_upgrade():
+    frame = msgpack.packb({"type": "Voters", "cluster_id": "c", "node_id": 2, "voters": []})
+    with pytest.raises(ProtocolError, match=f"'cluster_exists' is missing.*{HOW_TO_UPGRADE}"):
+        decode(frame, NODE_ANSWERS)
