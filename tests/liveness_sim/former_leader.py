@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from minikafka import Consumer, ConsumerRecord, Producer, TopicPartition
+from minikafka import AdminClient, Consumer, ConsumerRecord, NewTopic, Producer, TopicPartition
 
 from ..sim.cluster import CLIENT_PORT
 from ..sim.machine import Machine
@@ -22,8 +22,9 @@ NAME = "kafka"
 async def former_leader(world: NetworkWorld, victim: Machine) -> None:
     """The victim is the controller: any other node has successors only after its lease."""
     successors = [each.host for each in world.others(victim)]
+    witnesses = Witnesses(world, victim)
+    await witnesses.create_topic()
     async with cut_off(world, victim, "former leader"):
-        witnesses = Witnesses(world, victim)
         await until_replaced(world, victim)
         world.names.addresses[NAME] = successors
         witnesses.start()
@@ -62,6 +63,13 @@ class Witnesses:
         self._partition = TopicPartition("orders", (world.partitions_led_by(former) or [0])[0])
         self._former = f"{former.name}:{CLIENT_PORT}"
         self._options = {"bootstrap_servers": f"{NAME}:{CLIENT_PORT}"}
+        replicas = {0: [each.config.node_id for each in world.others(former)]}
+        self._topic = NewTopic(f"witness-{world.loop.now_s:.0f}", replica_assignments=replicas)
+
+    async def create_topic(self) -> None:
+        """Create a topic that the former leader still reports after it was replaced."""
+        async with AdminClient(bootstrap_servers=self._former) as admin:
+            await admin.create_topics([self._topic])
 
     def start(self) -> None:
         """Start three groups and three transactional producers: each node coordinates one."""
@@ -69,6 +77,17 @@ class Witnesses:
             key = f"witness-{self._world.loop.now_s:.0f}-{number}"
             self._world.spawn(self._traffic.measure("transaction", self._transact(key)))
             self._world.spawn(self._traffic.measure("commit", self._commit(key)))
+        self._world.spawn(self._read_replaced_topic())
+
+    async def _read_replaced_topic(self) -> None:
+        name = self._topic.name
+        async with AdminClient(**self._options) as admin, Producer(**self._options) as producer:
+            await admin.delete_topics([name])
+            await admin.create_topics([self._topic])
+            await producer.send_and_wait(name, b"once")
+        async with Consumer(name, **self._options) as consumer:
+            await consumer.getone()
+            assert not await consumer.getmany(timeout_ms=10_000), "a consumer starts again"
 
     async def _transact(self, key: str) -> None:
         async with Producer(**self._options, transactional_id=key) as producer:
@@ -88,6 +107,7 @@ class Witnesses:
             await member.commit(record)
             for group_id in key, None:
                 self._world.spawn(self._traffic.measure("read", self._resume(record, group_id)))
+            self._world.spawn(self._traffic.measure("read", self._find_end(record)))
             reading = self._world.spawn(_read_in_order(member, record))
             await asyncio.gather(self._repeat(write), self._repeat(partial(member.commit, record)))
             reading.cancel()
@@ -102,6 +122,12 @@ class Witnesses:
                 consumer.seek(self._partition, last.offset + 1)
             offset = (await consumer.getone()).offset
         assert offset == last.offset + 1, f"a consumer continues at {offset} after {last.offset}"
+
+    async def _find_end(self, last: ConsumerRecord) -> None:
+        """Ask the former leader first where the partition ends."""
+        async with Consumer(bootstrap_servers=self._former) as consumer:
+            end = (await consumer.end_offsets([self._partition]))[self._partition]
+        assert end > last.offset, f"a partition ends at {end}, before the record {last.offset}"
 
     async def _repeat(self, operation: Callable[[], Awaitable[object]]) -> None:
         while not self.is_over:
