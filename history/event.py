@@ -103,6 +103,9 @@ def _event(number: int, fields: Any) -> Event:
         raise MalformedHistory(number, f"the field {missing[0]!r} is missing")
     if not _KNOWN.issuperset(known):
         raise MalformedHistory(number, f"unknown field {min(known.keys() - _KNOWN)!r}")
+    for name in ("i", "ts_mono"):
+        if not isinstance(known[name], int | float):
+            raise MalformedHistory(number, f"the field {name!r} must be a number, without quotes")
     rebalanced_keys: Any = known.get("rebalanced_keys") or []
     if not isinstance(rebalanced_keys, list):
         raise MalformedHistory(number, "the field 'rebalanced_keys' must be a list")

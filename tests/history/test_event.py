@@ -33,6 +33,8 @@ def test_blank_lines_are_skipped_but_counted():
         ("{", "not JSON"),
         ("[]", "not a JSON object"),
         (json.dumps({"i": 0}), "the field 'proc' is missing"),
+        (json.dumps(LINE | {"i": "1"}), "the field 'i' must be a number"),
+        (json.dumps(LINE | {"ts_mono": None}), "the field 'ts_mono' must be a number"),
         (json.dumps(LINE | {"color": 1}), "unknown field 'color'"),
         (json.dumps(LINE | {"rebalanced_keys": 7}), "the field 'rebalanced_keys' must be a list"),
     ],
