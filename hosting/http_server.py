@@ -29,7 +29,6 @@ RESERVED_CONNECTIONS: Final = 4
 LINGER_S: Final = 5.0
 """Time for a client to finish sending a request that is refused."""
 DISCARD_BYTES: Final = 1 << 20
-MAX_REASON_CHARACTERS: Final = 100
 PLAIN_TEXT: Final = "text/plain; charset=utf-8"
 
 
@@ -259,9 +258,7 @@ class _Messages:
                 self._http.receive_data(data)
         except h11.RemoteProtocolError as error:
             status = HTTPStatus(error.error_status_hint)
-            reason = (
-                f"the request is not valid HTTP: {shortened(str(error), MAX_REASON_CHARACTERS)}"
-            )
+            reason = f"the request is not valid HTTP: {shortened(str(error))}"
             if status is HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE:
                 reason = f"the headers are larger than {self._limits.head_bytes} bytes"
             raise _Unreadable(status, reason) from None

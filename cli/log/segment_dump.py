@@ -27,6 +27,7 @@ from ...broker.log.checkpoints import encode_uuid
 from ...broker.log.files import CorruptLog, File
 from ...broker.log.index import NO_TIMESTAMP, OffsetIndex, TimeIndex, TimestampOffset
 from ...broker.log.scan import find_batch, scan
+from ...hosting.printable import shortened
 from ...protocol.batch import HEADER_BYTES, MAGIC, BatchHeader, read_header
 from ...protocol.compression import MAX_DECOMPRESSED_BYTES, CompressionType
 from ...protocol.markers import read_marker
@@ -417,9 +418,7 @@ def shown_bytes(data: bytes | None) -> str:
 
 def shown_field(name: str, value: Any) -> str:
     """Return a name and its value in JSON; long ones are shortened."""
-    text = json.dumps(value)
-    short = text if len(text) <= MAX_SHOWN_BYTES else f"{text[:MAX_SHOWN_BYTES]}..."
-    return f"{name} {short}"
+    return f"{name} {shortened(json.dumps(value), MAX_SHOWN_BYTES)}"
 
 
 def _plural(name: str, count: int) -> str:
