@@ -46,6 +46,7 @@ jobs:
         with:
           python-version: "3.15"
       - run: make test-quick
+      - run: make .venv/.dev # further database drivers
       - run: .ci/programs install postgres mariadbd pgbouncer
       - run: .venv/bin/pytest --long tests/django_backend
       - run: .venv/bin/pytest tests/tasks/outbox tests/hosting/system

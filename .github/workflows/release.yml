@@ -14,7 +14,8 @@ on:
 permissions:
   contents: read
 
-concurrency: release
+# One group for each tag: in a shared group, a new tag would cancel a release that is still waiting.
+concurrency: release-${{ github.ref_name }}
 
 defaults:
   run:
@@ -43,7 +44,7 @@ jobs:
         run: |
           repository=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY
           sed --in-place --regexp-extended \
-            --expression "s,\]\(([^):]+\.png)\),]($repository/raw/$GITHUB_REF_NAME/\1),g" \
+            --expression "s,(!\[[^]]*\])\(([^):]+)\),\1($repository/raw/$GITHUB_REF_NAME/\2),g" \
             --expression "s,\]\(([^):#][^):]*)\),]($repository/blob/$GITHUB_REF_NAME/\1),g" \
             README.md
       - run: make dist
