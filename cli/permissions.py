@@ -12,9 +12,9 @@ from typing import Any, Final
 import click
 
 from ..protocol.acl_command import Grant, grant
+from ..protocol.topic_names import SCHEMAS_TOPIC
 
 BENCH_TOPIC: Final = "minikafka-bench"
-SCHEMAS_TOPIC: Final = "_schemas"
 TO_CHANGE_SCHEMAS: Final = "read write create describe-configs"
 
 Needs = Callable[[Any], Iterable[Grant]]

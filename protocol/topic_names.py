@@ -3,6 +3,7 @@
 import re
 
 METADATA_TOPIC = "__cluster_metadata"
+SCHEMAS_TOPIC = "_schemas"
 MAX_TOPIC_NAME_LENGTH = 249
 _TOPIC_NAME = re.compile(r"[a-zA-Z0-9._-]+", re.ASCII)
 
@@ -16,5 +17,5 @@ def refuse_topic_name(name: str) -> str | None:
     if len(name) > MAX_TOPIC_NAME_LENGTH:
         return f"a topic name can have at most {MAX_TOPIC_NAME_LENGTH} characters, not {len(name)}"
     if not _TOPIC_NAME.fullmatch(name):
-        return f"invalid topic name {name[:80]!r}: use only letters, digits, '.', '_' and '-'"
+        return f"invalid topic name {name[:80]!r}: use only ASCII letters, digits, '.', '_' and '-'"
     return None

@@ -3,28 +3,43 @@
 Each takes the JSON object of a request, and returns one for the response. Each opens connections of
 its own, because changes are rare. Raises ValueError for a missing or wrong field, and the cluster's
 errors.
+
+A destructive change has two requests. With `dry_run`, the first returns a plan for the page to
+show. The second carries that plan, and changes nothing that it does not name.
 """
 
 from base64 import b64decode
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final, cast
 
 from ..client.admin import AdminClient, ConfigChange, ConfigResource, NewTopic
 from ..client.administration.positions import (
+    Position,
+    Positions,
     find_group,
     in_existing_topics,
     is_share_group,
     read_positions,
+    write_offsets,
 )
 from ..client.administration.resets import apply_reset, plan_reset
 from ..client.administration.start_position import AtOffset, AtTime, Beginning, End, StartPosition
 from ..client.errors import CannotConnect, KafkaTimeout
+from ..client.network.requests import EARLIEST, LATEST
 from ..client.producer import Acks, Producer
+from ..client.record import OffsetAndMetadata
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
 from ..protocol.topic_partition import TopicPartition
 from ..tasks.admin.admin import QueueAdmin
-from ..tasks.admin.deleting import delete_with_delayed
+from ..tasks.admin.deleting import (
+    Deletion,
+    delete_exactly,
+    delete_with_delayed,
+    deletions_of,
+    require_same_topic,
+    why_records_must_stay,
+)
 from ..tasks.formats.retention import retention_warnings
 from .reading import CLIENT_ID, ClusterReader, Fields
 
@@ -32,6 +47,9 @@ REQUEST_TIMEOUT_MS: Final = 10_000
 DELIVERY_TIMEOUT_MS: Final = 30_000
 """Longer than a follower that does not respond stays in sync: a record waits for it."""
 BROKER_DEFAULT: Final = -1
+MAX_INT16: Final = 2**15 - 1
+MAX_INT32: Final = 2**31 - 1
+MAX_INT64: Final = 2**63 - 1
 FIXED_STARTS: Final = {"beginning": Beginning(), "end": End()}
 STARTS_WITH_VALUE: Final = {"offset": AtOffset, "timestamp": AtTime}
 
@@ -54,19 +72,38 @@ class ClusterChanger:
         configs: Fields = _optional(body, "configs", dict) or {}
         topic = NewTopic(
             name,
-            _optional(body, "partitions", int) or BROKER_DEFAULT,
-            _optional(body, "replication_factor", int) or BROKER_DEFAULT,
+            _count(body, "partitions", MAX_INT32),
+            _count(body, "replication_factor", MAX_INT16),
             _texts(configs),
         )
         async with await self.new_admin() as admin:
             await admin.create_topics([topic])
         return {"name": name}
 
-    async def delete_topic(self, name: str) -> Fields:
-        """Delete a topic with all its records, including the delayed ones."""
+    async def delete_topic(self, name: str, topic_id: str | None = None) -> Fields:
+        """Delete a topic with all its records, including the delayed ones, if it has this id."""
         async with await self.new_admin() as admin:
+            if topic_id is not None:
+                await require_same_topic(admin, name, topic_id)
             await delete_with_delayed(admin, [name])
         return {"name": name}
+
+    async def delete_records(self, name: str, body: Fields) -> Fields:
+        """With `dry_run`, return the `deletions` that empty a topic; otherwise carry these out."""
+        if reason := why_records_must_stay(name):
+            raise ValueError(reason)
+        async with await self.new_admin() as admin:
+            [topic] = await admin.describe_topics([name])
+            if topic.is_internal:
+                raise ValueError(f"{name!r} is an internal topic: the cluster needs its records")
+            if not _optional(body, "dry_run", bool):
+                await delete_exactly(admin, deletions_in(body, [name]))
+                return {"name": name}
+            names = [TopicPartition(name, each.index) for each in topic.partitions]
+            starts = await admin.list_offsets(dict.fromkeys(names, EARLIEST))
+            ends = await admin.list_offsets(dict.fromkeys(names, LATEST))
+        offsets = {each: range(starts[each].offset, ends[each].offset) for each in names}
+        return {"deletions": deletion_rows(deletions_of([topic], offsets))}
 
     async def produce(self, topic: str, body: Fields) -> Fields:
         """Write a record: value, key, headers and partition, all optional.
@@ -103,7 +140,8 @@ class ClusterChanger:
     async def resend_dead_letters(self, topic: str, body: Fields) -> Fields:
         """Resend dead letters: all, or those with a `partition`, an `offset` or an `error`.
 
-        With `dry_run`, only count them. The result has `cancelled` if it has skipped such jobs.
+        With `dry_run`, only count them. The result also counts the letters that were skipped, by
+        reason. Its `ends`, as [[partition, offset], …], leave later letters out of another request.
         """
         async with QueueAdmin(
             bootstrap_servers=await self._cluster.find_server(),
@@ -112,26 +150,46 @@ class ClusterChanger:
             request_timeout_ms=REQUEST_TIMEOUT_MS,
         ) as admin:
             letters = await admin.letters_of(topic)
-        result = await letters.resend(
-            partition=_optional(body, "partition", int),
-            offset=_optional(body, "offset", int),
-            error=_optional(body, "error", str),
-            dry_run=bool(_optional(body, "dry_run", bool)),
-        )
-        counts = {"resent": result.resent, "already_resent": result.already_resent}
-        return counts | ({"cancelled": result.cancelled} if result.cancelled else {})
+        selection = {
+            "partition": _optional(body, "partition", int),
+            "offset": _optional(body, "offset", int),
+            "error": _optional(body, "error", str),
+        }
+        pending = [
+            (each.partition, each.offset, each.original_topic)
+            async for each in letters.select(**selection)
+            if not each.is_resent
+        ]
+        ends = {partition: offset + 1 for partition, offset, _ in pending}
+        if "ends" in body:
+            ends = dict(_numbers(body, "ends", 2))
+        is_dry_run = bool(_optional(body, "dry_run", bool))
+        result = await letters.resend(**selection, ends=ends, dry_run=is_dry_run)
+        topics = [name for partition, offset, name in pending if offset < ends.get(partition, 0)]
+        return result._asdict() | {
+            # A resend only logs these letters.
+            "without_original": max(len(topics) - result.resent - result.cancelled, 0),
+            "topics": sorted(set(topics)),
+            "ends": [*ends.items()],
+        }
 
     async def reset_offsets(self, group: str, body: Fields) -> Fields:
         """Reset the committed offsets or the start offsets of a group without members.
 
         `to` is "beginning", "end", "offset" or "timestamp"; the last two need a number as `value`.
         `topic` and `partition` restrict the change. With `dry_run`, only return the new offsets.
+        A request with just these `partitions` sets them.
         """
-        start = _start_position(body)
+        start = None if "partitions" in body else _start_position(body)
         topic, partition = _optional(body, "topic", str), _optional(body, "partition", int)
         async with await self.new_admin() as admin:
             is_share = is_share_group(await find_group(admin, group))
             positions = await read_positions(admin, group, is_share)
+            if start is None:
+                await write_offsets(
+                    admin, group, is_share, _planned_offsets(group, body, positions)
+                )
+                return {"partitions": body["partitions"]}
             if topic is None:
                 names = await in_existing_topics(admin, positions)
             else:
@@ -202,6 +260,71 @@ def _start_position(body: Fields) -> StartPosition:
     if value < 0:
         raise ValueError(f"'value' must not be negative, but it is {value}")
     return STARTS_WITH_VALUE[to](value)
+
+
+def deletion_rows(deletions: Sequence[Deletion]) -> list[Fields]:
+    """Return deletions as JSON, with `offsets` as [[partition, first, end], …]."""
+    return [
+        each._asdict()
+        | {
+            "offsets": [[index, r.start, r.stop] for index, r in each.offsets.items()],
+            "records": each.records,
+        }
+        for each in deletions
+    ]
+
+
+def deletions_in(body: Fields, topics: Sequence[str]) -> list[Deletion]:
+    """Read the result of `deletion_rows`; raises ValueError, also for other topics than these."""
+    found: list[Deletion] = []
+    for row in _objects(body, "deletions"):
+        topic = _required(row, "topic", str)
+        if topic not in topics:
+            raise ValueError(f"the topic must be one of {', '.join(topics)}, not {topic!r}")
+        offsets = {i: range(first, end) for i, first, end in _numbers(row, "offsets", 3)}
+        found.append(Deletion(topic, _required(row, "topic_id", str), offsets))
+    return found
+
+
+def _planned_offsets(
+    group: str, body: Fields, positions: Positions
+) -> dict[TopicPartition, OffsetAndMetadata]:
+    """Return the new offsets in the plan of a reset; raises ValueError if it is outdated."""
+    offsets: dict[TopicPartition, OffsetAndMetadata] = {}
+    for row in _objects(body, "partitions"):
+        name = TopicPartition(_required(row, "topic", str), _required(row, "partition", int))
+        if positions.get(name, Position()).offset != row.get("before"):
+            raise ValueError(
+                f"the offsets of group {group!r} have changed in the meantime, so none was reset"
+            )
+        offsets[name] = OffsetAndMetadata(_required(row, "after", int))
+    return offsets
+
+
+def _count(body: Fields, name: str, maximum: int) -> int:
+    value = _optional(body, name, int)
+    if value is not None and not 1 <= value <= maximum:
+        raise ValueError(f"{name!r} must be from 1 to {maximum}, not {value}")
+    return value or BROKER_DEFAULT
+
+
+def _objects(body: Fields, name: str) -> list[Fields]:
+    rows = _required(body, name, list)
+    if not all(isinstance(each, dict) for each in rows):
+        raise ValueError(f"{name!r} must be a list of objects")
+    return rows
+
+
+def _numbers(body: Fields, name: str, width: int) -> list[Any]:
+    """Return a list of rows with partitions and offsets. A broker would take -1 for the end."""
+    rows = _required(body, name, list)
+    for row in rows:
+        numbers = cast(list[Any], row) if isinstance(row, list) else []
+        if len(numbers) != width or not all(
+            type(e) is int and 0 <= e <= MAX_INT64 for e in numbers
+        ):
+            raise ValueError(f"each of {name!r} must be {width} numbers from 0, not {row!r:.100}")
+    return rows
 
 
 def _required(body: Fields, name: str, kind: type[Any]) -> Any:

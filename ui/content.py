@@ -14,6 +14,7 @@ Content with a schema of a Schema Registry also has `decoded`: JSON, formatted i
 """
 
 import json
+import re
 from base64 import b64encode
 from collections.abc import Iterable, Sequence
 from itertools import zip_longest
@@ -27,6 +28,12 @@ MAX_DEPTH: Final = 50
 MAX_HEADERS: Final = 100
 MAX_GROWTH: Final = 2
 """Formatted text may be this many times as long as the limit for its content."""
+MAX_SEARCHED_BYTES: Final = 256 << 10
+"""The limit for content that a search formats; a page shows less of each record."""
+BINARY: Final = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f\x7f\ufffd]")
+HEX_SEARCH: Final = re.compile("[0-9a-f]{2}( [0-9a-f]{2})+")
+MIN_BASE64_SEARCH: Final = 8
+"""A shorter text, or a single byte in hex, would be in most binary records."""
 JSON_BEGIN: Final = ("{", "[")
 MSGPACK_MAPS_AND_ARRAYS: Final = frozenset({*range(0x80, 0xA0), *range(0xDC, 0xE0)})
 """The first bytes of maps and arrays; other content would often look like msgpack by chance."""
@@ -101,8 +108,26 @@ def describe(data: bytes | None, max_bytes: int) -> dict[str, Any] | None:
 
 
 def contains(data: bytes | None, text: str) -> bool:
-    """Return whether the content has this text, which is in lower case."""
-    return data is not None and text in data.decode(errors="replace").lower()
+    """Return whether a form in which the page shows the content has a text, in lower case.
+
+    Line breaks and indentation count as one space, as in the list of records.
+    """
+    if data is None:
+        return False
+    raw = data.decode(errors="replace")
+    lower, words = raw.lower(), text.split()
+    if text in lower:
+        return True
+    forms: list[str | None] = []
+    # Formatting is slow, and changes only the spaces and the escapes of JSON.
+    if "\\" in raw or "".join(words) in "".join(lower.split()):
+        forms += raw, _format_json(raw, MAX_SEARCHED_BYTES)
+    if "\ufffd" in raw:
+        forms.append(_format_msgpack(data, MAX_SEARCHED_BYTES))
+        forms.append(b64encode(data).decode() if len(text) >= MIN_BASE64_SEARCH else None)
+    if HEX_SEARCH.fullmatch(wanted := " ".join(words)) and BINARY.search(raw):
+        forms.append(data.hex(" "))
+    return bool(wanted) and any(wanted in " ".join(e.lower().split()) for e in forms if e)
 
 
 def _format_json(text: str, max_bytes: int) -> str | None:

@@ -90,6 +90,14 @@ class Guard:
         """Return whether changes are allowed, and a request has the token that they need."""
         return not self._is_read_only and self._is_token(headers.get(TOKEN_HEADER, ""))
 
+    def why_read_only(self, headers: Mapping[str, str]) -> str | None:
+        """Return the code for the reason why a request may change nothing; None if it may."""
+        if self.may_write(headers):
+            return None
+        if self._is_read_only:
+            return "READ_ONLY"
+        return "OLD_TOKEN" if headers.get(TOKEN_HEADER) else "NO_TOKEN"
+
     def may_read(self, path: str, headers: Mapping[str, str], query: Mapping[str, str]) -> bool:
         """Return whether a request has the token, or needs none to read this path."""
         if not path.startswith(self._private_paths):

@@ -25,12 +25,13 @@
                                     `minikafka cluster`
 
     POST   /api/topics                  create a topic
-    DELETE /api/topics/NAME             delete it
+    DELETE /api/topics/NAME             delete it, if it has the optional {"topic_id": …}
     POST   /api/topics/NAME/messages    write a record
+    POST   /api/topics/NAME/delete-records   empty it
     POST   /api/topics/NAME/resend      resend dead letters
     POST   /api/groups/ID/offsets       reset the offsets of a group
     DELETE /api/groups/ID               delete it
-    POST   /api/queues/GROUP/purge      delete its jobs: {"kind": "waiting", "dry_run": true}
+    POST   /api/queues/GROUP/purge      delete its jobs; first {"kind": "waiting", "dry_run": true}
     POST   /api/queues/GROUP/retry      make its retries due now
     POST   /api/queues/GROUP/pause      pause it: {}, or {"for": "10m"}
     POST   /api/queues/GROUP/resume     end that
@@ -50,8 +51,9 @@ For clusters that `minikafka cluster --ui` or the test kit has started:
     POST   /api/flow/ACTION             change it (see `flow/control`)
 
 `changing` describes the JSON objects of these requests, which need the token as a header. Responses
-are JSON; an error is {"error": SENTENCE} with a status of 400 or more. Times are in ms
-since 1970. A value that no broker reports, or that the UI's user may not see, is null.
+are JSON; an error is {"error": SENTENCE} with a status of 400 or more, and may have a `code`, by
+which the page explains it. Times are in ms since 1970.
+A value that no broker reports, or that the UI's user may not see, is null.
 
 The parameter `group` replaces ID, GROUP or the NAME of configs; see `name_in`.
 
@@ -202,6 +204,7 @@ class UiServer:
         application.router.add_post("/api/topics", self._create_topic)
         application.router.add_delete("/api/topics/{name}", self._delete_topic)
         application.router.add_post("/api/topics/{name}/messages", self._produce)
+        application.router.add_post("/api/topics/{name}/delete-records", self._delete_records)
         application.router.add_post("/api/topics/{name}/resend", self._resend)
         application.router.add_post(f"/api/groups/{GROUP}/offsets", self._reset_offsets)
         application.router.add_delete(f"/api/groups/{GROUP}", self._delete_group)
@@ -246,8 +249,9 @@ class UiServer:
         refusal = self._guard.refusal(request.path, request.headers)
         if refusal is not None:
             return failure(403, refusal)
-        if request.method not in ("GET", "HEAD") and not self._guard.may_write(request.headers):
-            return failure(403, "changes need the token: open the URL that the command printed")
+        code = self._guard.why_read_only(request.headers)
+        if request.method not in ("GET", "HEAD") and code is not None:
+            return failure(403, "changes need the token of a UI that is not read-only", code)
         if not self._guard.may_read(request.path, request.headers, request.query):
             return failure(403, "reading needs the token: open the URL that the command printed")
         return await handler(request)
@@ -275,7 +279,8 @@ class UiServer:
         found = await self._reader.describe_cluster()
         await self._nodes.add_states(found)
         self._reader.note_cut_links(found["links"])
-        return success(found | {"can_write": self._guard.may_write(request.headers)})
+        code = self._guard.why_read_only(request.headers)
+        return success(found | {"can_write": code is None, "read_only": code})
 
     async def _picture_partitions(self, request: web.Request) -> web.StreamResponse:
         return success(await self._picture.describe_partitions(Selection.parse(request.query)))
@@ -290,7 +295,7 @@ class UiServer:
         return success(self._flow.describe())
 
     async def _change_flow(self, request: web.Request) -> web.StreamResponse:
-        body = await body_of(request) if request.can_read_body else {}
+        body = await body_of(request)
         return await self._change(self._flow.change(request.match_info["action"], body))
 
     async def _topics(self, request: web.Request) -> web.StreamResponse:
@@ -391,7 +396,12 @@ class UiServer:
         return await self._change(self._changer.create_topic(await body_of(request)))
 
     async def _delete_topic(self, request: web.Request) -> web.StreamResponse:
-        return await self._change(self._changer.delete_topic(request.match_info["name"]))
+        name, body = request.match_info["name"], await body_of(request)
+        return await self._change(self._changer.delete_topic(name, body.get("topic_id")))
+
+    async def _delete_records(self, request: web.Request) -> web.StreamResponse:
+        name, body = request.match_info["name"], await body_of(request)
+        return await self._change(self._changer.delete_records(name, body))
 
     async def _produce(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)
@@ -462,9 +472,9 @@ def resource_of(request: web.Request) -> ConfigResource:
 
 
 async def body_of(request: web.Request) -> Fields:
-    """Return the JSON object that a request carries; raises ValueError."""
+    """Return the JSON object that a request carries, or {} without a body; raises ValueError."""
     try:
-        value: Any = await request.json()
+        value: Any = await request.json() if request.can_read_body else {}
     except RecursionError as error:
         raise ValueError("the request is nested too deeply") from error
     if not isinstance(value, dict):
@@ -477,9 +487,9 @@ def success(value: Any) -> web.Response:
     return web.Response(text=json.dumps(value), content_type="application/json")
 
 
-def failure(status: int, sentence: str) -> web.Response:
+def failure(status: int, sentence: str, code: str | None = None) -> web.Response:
     """Return an error as JSON."""
-    text = json.dumps({"error": sentence})
+    text = json.dumps({"error": sentence} | ({"code": code} if code else {}))
     return web.Response(status=status, text=text, content_type="application/json")
 
 
@@ -489,11 +499,14 @@ async def answer_errors(request: web.Request, handler: Handler) -> web.StreamRes
     try:
         return await handler(request)
     except web.HTTPException as error:
-        return failure(error.status, error.reason)
-    except (AuthenticationFailed, CannotConnect, KafkaTimeout) as error:
-        return failure(503, str(error))
+        is_too_large = isinstance(error, web.HTTPRequestEntityTooLarge)
+        return failure(error.status, error.reason, "MESSAGE_TOO_LARGE" if is_too_large else None)
+    except AuthenticationFailed as error:
+        return failure(503, str(error), "SASL_AUTHENTICATION_FAILED")
+    except (CannotConnect, KafkaTimeout) as error:
+        return failure(503, str(error), "NO_RESPONSE")
     except KafkaError as error:
-        return failure(404 if error.code in NOT_FOUND else 400, str(error))
+        return failure(404 if error.code in NOT_FOUND else 400, str(error), error.code.name)
     except ValueError as error:
         return failure(400, str(error))
     except Exception:

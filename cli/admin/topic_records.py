@@ -6,15 +6,12 @@ import click
 
 from ...client.admin import AdminClient
 from ...client.network.requests import LATEST
-from ...client.work.dead_letters.resend_log import LOG_SUFFIX
-from ...protocol.dead_letters import TOPIC_PREFIX
 from ...protocol.errors import PolicyViolation
 from ...protocol.topic_partition import TopicPartition
-from ...tasks.formats.names import belongs_to_queue, is_delay_name
+from ...tasks.admin.deleting import why_records_must_stay
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
-from ..permissions import SCHEMAS_TOPIC
 from ..terminal import completion
 from ..terminal.table import show
 from .chosen_partitions import ChosenTopic, choose_partitions
@@ -54,7 +51,8 @@ def delete_records(
     """
     if not re.fullmatch(r"end|[0-9]{1,19}", before):
         raise click.BadParameter(f"--before takes an offset or end, not {before!r}")
-    _refuse_managed(name)
+    if reason := why_records_must_stay(name):
+        raise Failure(reason)
     chosen, offset = ChosenTopic(name, indexes or None), None if before == "end" else int(before)
     starts = command.ask(bootstrap, lambda admin: _delete(admin, chosen, offset))
     show(
@@ -62,21 +60,6 @@ def delete_records(
         ("topic", "partition", "start_offset"),
         [(*each, starts[each]) for each in sorted(starts)],
     )
-
-
-def _refuse_managed(name: str) -> None:
-    """Raise Failure for a topic whose records the schema registry or workers rely on."""
-    if name == SCHEMAS_TOPIC:
-        raise Failure(f"the Schema Registry needs {name!r}; delete schemas through its REST API")
-    if name.endswith(LOG_SUFFIX):
-        raise Failure(f"without the records of {name!r}, dead letters could be resent twice")
-    if belongs_to_queue(name) or is_delay_name(name):
-        is_dead = name.startswith(TOPIC_PREFIX)
-        kind = "delayed" if is_delay_name(name) else "dead" if is_dead else "waiting"
-        raise Failure(
-            f"workers keep their jobs or their state in {name!r}; to delete a queue's {kind} "
-            f"jobs, use `minikafka queue purge QUEUE --{kind}`"
-        )
 
 
 async def _delete(

@@ -1,6 +1,6 @@
 """Selects and resends dead letters, except those of cancelled jobs, which stay in their topic."""
 
-from collections.abc import AsyncGenerator, Container
+from collections.abc import AsyncGenerator, Container, Mapping
 from contextlib import aclosing
 from typing import Any, NamedTuple
 
@@ -38,15 +38,20 @@ class Letters(NamedTuple):
                 if wanted is None or wanted.matches(_task_of(letter)):
                     yield letter
 
-    async def resend(self, task: str | None = None, **arguments: Any) -> Resent:
+    async def resend(
+        self, task: str | None = None, ends: Mapping[int, int] | None = None, **arguments: Any
+    ) -> Resent:
         """Call `DeadLetterTopic.resend`, and skip the cancelled jobs: a worker would drop them.
 
         `task` may also be the end of a dotted name. Raises ValueError if it fits several tasks.
+        With `ends`, resend only the letters below these offsets of their partitions.
         """
         count = 0
 
         def skip(letter: DeadLetter) -> bool:
             nonlocal count
+            if ends is not None and letter.offset >= ends.get(letter.partition, 0):
+                return True
             count += (is_cancelled := self.is_cancelled(letter))
             return is_cancelled
 

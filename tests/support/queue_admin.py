@@ -69,7 +69,7 @@ class Shop:
             await asyncio.sleep(0.05)
 
     async def purge(self, *kinds: str) -> None:
-        await self.admin.purge(await self.admin.plan_purge(await self.state(), kinds))
+        await self.admin.purge((await self.admin.plan_purge(await self.state(), kinds)).deletions)
 
 
 @pytest.fixture

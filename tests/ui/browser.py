@@ -1,11 +1,11 @@
 """Opens the web UI of a cluster in Chromium."""
 
 import shutil
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
-from playwright.sync_api import Browser, Page, sync_playwright
+from playwright.sync_api import Browser, Locator, Page, sync_playwright
 
 from minikafka.testing import cluster_server
 from minikafka.testing.cluster import Cluster
@@ -45,6 +45,15 @@ class Ui(NamedTuple):
     def go(self, page: Page, view: str) -> None:
         """Show another view, such as "topics/orders"."""
         page.goto(f"{self.url.partition('#')[0]}#/{view}")
+
+
+def double_click(page: Page, button: Locator, between: Callable[[], object] = lambda: None) -> None:
+    """Click twice at one place; `between` waits for what the first click brings there."""
+    button.hover()
+    for count, wait in (1, between), (2, lambda: None):
+        page.mouse.down(click_count=count)
+        page.mouse.up(click_count=count)
+        wait()
 
 
 @contextmanager

@@ -35,7 +35,7 @@ async def test_a_topic_is_created_filled_and_deleted(page):
     assert (await page.request("DELETE", "/api/topics/made")).status == 200
     assert await page.request("POST", "/api/topics/made/messages", quick) == (
         404,
-        {"error": "the cluster has no topic 'made'"},
+        {"error": "the cluster has no topic 'made'", "code": "UNKNOWN_TOPIC_OR_PARTITION"},
     )
     assert "made" not in [each["name"] for each in await page.get("/api/topics")]
 

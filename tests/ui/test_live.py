@@ -100,7 +100,7 @@ async def test_the_stream_of_a_deleted_topic_ends(page):
         assert (await page.request("DELETE", path)).status == 200
         assert {state["leader"] async for state in states} <= {1}
     status, value = await page.request("GET", f"{path}/partitions/0/live")
-    assert (status, value) == (404, {"error": "the cluster has no topic 'ended'"})
+    assert (status, value["error"]) == (404, "the cluster has no topic 'ended'")
 
 
 async def test_a_topic_that_is_created_again_has_another_id(page):
@@ -163,7 +163,7 @@ async def test_one_node_is_enough_for_the_page(monkeypatch):
 
 async def test_a_missing_partition_is_an_error(page):
     status, value = await page.request("GET", "/api/topics/nowhere/partitions/0/live")
-    assert (status, value) == (404, {"error": "the cluster has no topic 'nowhere'"})
+    assert (status, value["error"]) == (404, "the cluster has no topic 'nowhere'")
 
 
 def test_only_source_files_are_shown():

@@ -484,7 +484,7 @@ def test_hidden_tabs_leave_the_connections_to_others(ui):
 def test_without_the_token_the_page_is_read_only(ui):
     page = ui.browser.new_page()
     ui.go(page, "overview")
-    expect(page.get_by_text("read-only")).to_be_visible()
+    expect(page.locator(".read-only")).to_contain_text("no token")
     ui.go(page, "topics")
     expect(page.get_by_role("link", name="orders")).to_be_visible()
     expect(page.get_by_role("button", name="Create topic")).to_have_count(0)

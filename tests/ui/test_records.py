@@ -85,7 +85,7 @@ async def test_a_page_begins_at_an_offset_or_a_time(page, shared_broker):
     assert texts(await page.get(f"{path}?timestamp={START_MS + 9999}")) == []
     assert texts(await page.get(f"{path}?partition=0")) == ["a", "c"]
     status, value = await page.request("GET", f"{path}?partition=7")
-    assert (status, value) == (404, {"error": "topic 'sought' has no partition 7"})
+    assert (status, value["error"]) == (404, "topic 'sought' has no partition 7")
 
 
 async def test_pages_of_one_partition_lead_to_its_other_pages(page, shared_broker):

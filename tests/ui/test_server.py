@@ -81,7 +81,7 @@ async def test_a_topic_has_its_groups_with_their_lag_in_it(page, shared_broker):
 async def test_errors_are_sentences(page):
     assert await page.request("GET", "/api/topics/missing") == (
         404,
-        {"error": "the cluster has no topic 'missing'"},
+        {"error": "the cluster has no topic 'missing'", "code": "UNKNOWN_TOPIC_OR_PARTITION"},
     )
     status, value = await page.request("GET", "/api/configs/broker/one")
     assert (status, value) == (400, {"error": "the id of a broker is a number, not 'one'"})

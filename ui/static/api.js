@@ -21,7 +21,7 @@ export function takeToken() {
   history.replaceState(null, "", view ? `#/${view}` : location.pathname);
 }
 
-/** Return the JSON value at a path; throws an Error with the sentence of the server. */
+/** Return the JSON value at a path; throws an Error with the sentence of the server, and maybe its `code`. */
 export async function get(path, signal) {
   return JSON.parse(await request("GET", path, undefined, signal));
 }
@@ -64,7 +64,11 @@ export class Polled {
 
 /** Send a change with the token. */
 export async function send(method, path, body) {
-  return JSON.parse(await request(method, path, JSON.stringify(body ?? {})));
+  try {
+    return JSON.parse(await request(method, path, JSON.stringify(body ?? {})));
+  } catch (error) {
+    throw Object.assign(error, { isChange: !body?.dry_run });
+  }
 }
 
 /** A browser would remove the names "." and ".." from a path. So these, and the empty name, become a parameter. */
@@ -76,10 +80,16 @@ function withSafeName(path) {
 async function request(method, path, body, signal) {
   const headers = { "X-Minikafka-Token": sessionStorage.getItem(TOKEN) ?? "" };
   if (body) headers["Content-Type"] = "application/json";
-  const response = await server.fetch(withSafeName(path), { method, headers, body, signal });
-  const text = await response.text();
-  if (!response.ok) throw new Error(JSON.parse(text).error);
-  return text;
+  let refusal;
+  try {
+    const response = await server.fetch(withSafeName(path), { method, headers, body, signal });
+    const text = await response.text();
+    if (response.ok) return text;
+    refusal = JSON.parse(text); // The error page of a proxy is not JSON.
+  } catch (error) {
+    refusal = { error: error.message, code: "NO_SERVER" };
+  }
+  throw Object.assign(new Error(refusal.error), { code: refusal.code });
 }
 
 /**

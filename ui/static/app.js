@@ -1,5 +1,6 @@
 // The view on screen, and its regular update.
 
+import { enterView } from "./actions.js";
 import { poll } from "./api.js";
 
 const UPDATE_MS = 2000;
@@ -28,6 +29,7 @@ export class App {
   /** Replace the view by the one that `createView` returns. */
   show(createView) {
     this.view?.close?.();
+    enterView(this);
     this.error = null;
     this.view = createView();
     this.redraw();

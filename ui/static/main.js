@@ -1,10 +1,11 @@
 // The frame of the page: its header, and the views by address.
 
+import { messages } from "./actions.js";
 import { EMPTY_NAME, takeToken } from "./api.js";
 import { App } from "./app.js";
 import { h, render } from "./dom.js";
 import { chooseLanguage, currentLanguage, t } from "./language.js";
-import { sentence, state } from "./parts.js";
+import { errorState, state } from "./parts.js";
 import { chooseTheme, currentTheme } from "./theme.js";
 import { EventsView } from "./views/events.js";
 import { FlowView } from "./views/flow.js";
@@ -45,7 +46,7 @@ function navigate() {
 }
 
 function redraw() {
-  const { view, error } = app;
+  const { view, error, cluster } = app;
   const page = document.documentElement;
   // Chromium computes the styles of all elements again when `lang` is set, even to the same value.
   if (page.lang !== currentLanguage()) page.lang = currentLanguage();
@@ -53,7 +54,9 @@ function redraw() {
   render(document.getElementById("header"), ...header());
   render(
     document.getElementById("main"),
-    h("div", { role: "status", class: "notice" }, error && state("error", error instanceof TypeError ? t("serverGone") : sentence(error.message))),
+    cluster?.read_only && !error && h("p", { key: "read-only", class: "read-only" }, state("warning", t(`error.${cluster.read_only}`))),
+    h("div", { key: "notice", role: "status", class: "notice" }, error && errorState(error)),
+    messages(),
     ...view.render(),
   );
 }

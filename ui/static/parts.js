@@ -1,7 +1,8 @@
-// Parts that several views use: tables, states, forms with a confirmation.
+// Parts that several views use: tables, states and errors.
 
+import { act } from "./actions.js";
 import { path, server } from "./api.js";
-import { create, h } from "./dom.js";
+import { h } from "./dom.js";
 import { currentLanguage, number, t } from "./language.js";
 import { translate } from "./translation.js";
 
@@ -32,6 +33,23 @@ export function state(kind, text) {
 export function sentence(text) {
   const translated = translate(text);
   return h("span", { lang: translated === text ? "en" : null }, translated);
+}
+
+/**
+ * What an error of a request means, in the reader's language. If the server's sentence is technical, or
+ * has no translation, the `code` of the error selects another text, and the sentence is folded away.
+ */
+export function errorState({ message, code = "other", isChange }) {
+  const translated = (text) => (translate(text) === text ? null : translate(text));
+  const meaning = !translated(message) && (t(`error.${code}`, isChange) ?? translated(code) ?? translated("UNKNOWN_SERVER_ERROR"));
+  return h("div", { class: "explained" },
+    state("error", meaning || sentence(message)),
+    meaning && h("details", null, h("summary", null, t("errorDetails")), h("p", { lang: "en" }, message)));
+}
+
+/** Stands for content that has not arrived, unless the page already says why. */
+export function loading(app) {
+  return !app.error && h("p", { class: "quiet" }, t("loading"));
 }
 
 /** A link to a chapter of the tutorials in the reader's language. */
@@ -163,45 +181,6 @@ function compare(a, b) {
   return typeof a === "string" ? a.localeCompare(b) : (a ?? -1) - (b ?? -1);
 }
 
-/**
- * Ask a question in a dialog, and return whether the reader agreed. `action` names the button.
- */
-export function confirm(question, action, refusal) {
-  return ask(question, action, [], refusal).then((answer) => answer !== null);
-}
-
-/**
- * Ask for values in a dialog. A field is { name, label, value, hint, isLong, options, isRequired,
- * check }; `check` returns what is wrong with a text, or "".
- * Returns an object with the texts by name, or null if the reader cancelled.
- */
-export function ask(question, action, fields, refusal = t("cancel")) {
-  const dialog = create(h("dialog", { "aria-label": question },
-    h("form", { method: "dialog" },
-      h("p", { class: "question" }, wrappable(question)),
-      fields.map((field) => h("label", null, field.label, input(field),
-        field.hint && h("small", null, field.hint))),
-      h("div", { class: "buttons" },
-        h("button", { type: "button", onclick: () => dialog.close() }, refusal),
-        h("button", { class: "main", value: "yes" }, action)))));
-  document.body.append(dialog);
-  dialog.showModal();
-  return new Promise((resolve) => {
-    dialog.onclose = () => {
-      const values = Object.fromEntries(new FormData(dialog.querySelector("form")));
-      dialog.remove();
-      resolve(dialog.returnValue === "yes" ? values : null);
-    };
-  });
-}
-
-function input({ name, value = "", isLong, options, isRequired, check }) {
-  if (options) return select({ name }, options, value);
-  const attributes = { name, required: isRequired, spellcheck: "false" };
-  if (check) attributes.oninput = ({ target }) => target.setCustomValidity(check(target.value));
-  return isLong ? h("textarea", attributes, value) : h("input", { ...attributes, value });
-}
-
 /** A check box with its label; `onChange` gets whether it is checked. */
 export function checkbox(text, onChange) {
   return h("label", { class: "check" },
@@ -215,21 +194,11 @@ export function select(attributes, options, value) {
   )));
 }
 
-/**
- * Wait for a change. Returns its result, or null after showing the error at the bottom of the page.
- */
+/** Wait for a change. Returns its result, or null after showing the error. */
 export async function report(change) {
-  try {
-    return (await change) ?? true;
-  } catch (error) {
-    showMessage("error", error.message);
-    return null;
-  }
-}
-
-/** Show an "error" or a "warning" of the server at the bottom of the page, until the reader closes it. */
-export function showMessage(kind, text) {
-  const message = create(h("div", { class: "message", role: "alert" }, state(kind, sentence(text)),
-    h("button", { class: "plain", onclick: () => message.remove() }, t("close"))));
-  document.body.append(message);
+  let result = null;
+  await act(async () => {
+    result = (await change) ?? true;
+  });
+  return result;
 }

@@ -138,11 +138,45 @@ async def test_a_purge_names_the_other_groups_of_the_topic(shop):
     await shop.commit(1)
     await shop.commit(0, f"audit-{shop.name}")
     plan = await shop.admin.plan_purge(await shop.state(), ["waiting", "delayed"])
-    assert plan[:3] == ({"delayed": 0, "waiting": 1}, [shop.name], [f"audit-{shop.name}"])
-    await shop.admin.purge(plan)
+    assert (plan.counts, plan.other_groups) == (
+        {"delayed": 0, "waiting": 1},
+        [f"audit-{shop.name}"],
+    )
+    assert [(each.topic, each.offsets) for each in plan.deletions] == [(shop.name, {0: range(2)})]
+    await shop.admin.purge(plan.deletions)
     assert (await shop.state(waiting=0)).oldest_age_ms is None
     first = TopicPartition(shop.name, 0)
     assert (await shop.admin.list_offsets({first: -2}))[first].offset == 2
+
+
+async def test_a_purge_spares_later_jobs(shop):
+    await shop.commit(0)
+    await shop.send(b"shown")
+    await shop.send(b"shown", delay_s=DAY_S)
+    plan = await shop.admin.plan_purge(await shop.state(), ["waiting", "delayed"])
+    await shop.send(b"later")
+    await shop.send(b"later", delay_s=DAY_S)
+    assert await shop.admin.purge(plan.deletions) == 0
+    state = await shop.state()
+    assert [each.arguments for each in state.oldest_jobs + state.delayed_jobs] == ["later"] * 2
+
+
+async def test_a_purge_counts_the_delayed_jobs_that_have_moved_since_its_plan(shop):
+    await shop.commit(0)
+    await shop.send(b"moved", b"held", delay_s=DAY_S)
+    plan = await shop.admin.plan_purge(await shop.state(), ["delayed"])
+    [(topic, _, [step])] = plan.deletions
+    await shop.admin.alter_group_offsets(topic, {(topic, step): 1})
+    assert await shop.admin.purge(plan.deletions) == 1
+
+
+async def test_a_purge_refuses_a_topic_that_was_created_again(shop):
+    await shop.commit(0)
+    await shop.send(b"shown")
+    [deletion] = (await shop.admin.plan_purge(await shop.state(), ["waiting"])).deletions
+    with pytest.raises(ValueError, match="created again"):
+        await shop.admin.purge([deletion._replace(topic_id="ab" * 16)])
+    assert (await shop.state()).waiting == 1
 
 
 async def test_a_name_must_mean_one_queue(shop):

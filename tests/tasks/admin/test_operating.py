@@ -61,8 +61,9 @@ async def test_a_pause_holds_jobs_and_a_cancelled_one_never_runs(mail, admin):
         worker.resume()  # A program cannot end an operator's pause.
         ann, bob = [await mail.task.aenqueue(each) for each in ("ann", "bob")]
         await mail.queue.acancel((await mail.later.aenqueue("eve")).id)
-        state = await mail.state(is_paused=True, delayed=0)
+        state = await mail.state(is_paused=True, delayed=0, waiting=2)
         await operating.cancel(admin, state, ann.id[:12], now_ms())
+        assert (await mail.state()).waiting == 1
         assert await mail.jobs("cancelled") == {"ann": "cancelled", "eve": "cancelled"}
         assert mail.sent == []
         await operating.resume(admin, state)
@@ -116,7 +117,8 @@ async def test_a_cancelled_dead_job_is_never_resent_and_no_longer_counts(mail, a
         ann, bob = [await mail.task.aenqueue(each) for each in mail.errors]
         state = await mail.state(waiting=0, dead=2)
     assert (await operating.cancel(admin, state, ann.id, now_ms())).state == "dead"
-    await admin.purge(await admin.plan_purge(state, ["waiting"]))  # Only the letter is left.
+    [topic] = await admin.describe_topics([mail.name])  # Only the letter is to be left.
+    await admin.delete_records({(mail.name, each.index): -1 for each in topic.partitions})
     monkeypatch.setattr(instructions, "KEEP_CANCELLED_MS", 0)
     await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
     assert (await mail.state()).dead == 1
@@ -150,7 +152,7 @@ async def test_a_compaction_and_a_purge_keep_pause_and_cancellations(mail, admin
     await mail.queue.acancel((await mail.task.aenqueue("ann")).id)
     await operating.pause(admin, state := await mail.state(), now_ms(), None)
     await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
-    await admin.purge(await admin.plan_purge(state, ["delayed"]))
+    await admin.purge((await admin.plan_purge(state, ["delayed"])).deletions)
     state = await mail.state()
     assert state.is_paused
     assert state.oldest_jobs == ()

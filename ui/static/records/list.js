@@ -7,6 +7,9 @@ const PREVIEW_CHARACTERS = 200;
 const LINE_BYTES = 16;
 /** Binary formats such as Protocol Buffers are often valid UTF-8, but have other control characters than text. */
 const CONTROL = /[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f\x7f]/;
+/** A shorter text would be in the hex dump or the Base64 of most binary records. */
+const HEX_SEARCH = /^\s*[\da-f]{2}(\s+[\da-f]{2})+\s*$/;
+const MIN_BASE64_SEARCH = 8;
 
 /** The texts of each content by the name of their form: a hex dump takes long to make. */
 const texts = new WeakMap();
@@ -96,12 +99,15 @@ function headings(columns) {
     h("span", { class: columns.error ? "value minor" : "value" }, t("value")));
 }
 
-/** Return whether the key, the value or a header of a record has a text, which is in lower case. */
+/** Return whether the key, the value or a header of a record has a text, which is in lower case; as ui/content.py does. */
 export function contains(row, text) {
   const contents = [row.key, row.value, ...row.headers.flatMap(([name, value]) => [{ text: name }, value])];
-  return contents.some((content) => (
-    content && (content.decoded ?? content.text ?? new TextDecoder().decode(bytesOf(content))).toLowerCase().includes(text)
-  ));
+  const inOneLine = (each) => each.trim().replace(/\s+/g, " ").toLowerCase();
+  const formsOf = (content) => [
+    new TextDecoder().decode(bytesOf(content)), content.json, content.decoded,
+    HEX_SEARCH.test(text) && CONTROL.test(content.text ?? "\0") && hex(bytesOf(content)), text.length >= MIN_BASE64_SEARCH && content.base64,
+  ];
+  return contents.filter(Boolean).flatMap(formsOf).some((form) => form && inOneLine(form).includes(inOneLine(text)));
 }
 
 /** Return the forms in which a content can be shown, the most readable one first. */
@@ -115,7 +121,8 @@ function textsOf(content) {
 /** Return the start of a content in one line. */
 function preview(content) {
   if (content.decoded !== undefined) return content.decoded.replace(/\s+/g, " ").slice(0, PREVIEW_CHARACTERS);
-  const text = (content.text ?? content.json)?.slice(0, 2 * PREVIEW_CHARACTERS);
+  // The formatted JSON has the letters that `json.dumps` writes as escapes.
+  const text = ((content.text?.includes("\\u") && content.json) || (content.text ?? content.json))?.slice(0, 2 * PREVIEW_CHARACTERS);
   if (text !== undefined && !CONTROL.test(text)) return text.replace(/\s+/g, " ").slice(0, PREVIEW_CHARACTERS);
   return hex(bytesOf({ text, base64: content.base64?.slice(0, PREVIEW_CHARACTERS) })).slice(0, PREVIEW_CHARACTERS);
 }

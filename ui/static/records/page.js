@@ -51,7 +51,7 @@ export class RecordPage {
         if (this.isComplete) this.#reading = null;
       } catch (error) {
         if (reading.signal.aborted) return;
-        [this.#reading, this.error] = [null, error.message];
+        [this.#reading, this.error] = [null, error];
       }
       this.#onChange();
     }
@@ -83,7 +83,7 @@ export class RecordPage {
     this.partitions = this.partitions?.filter((index) => partitions.includes(index)) ?? partitions;
     this.searched += searched;
     this.unread = unread;
-    this.error = problem ?? this.error;
+    if (problem) this.error = new Error(problem);
     const rest = isForward ? next : previous;
     this.isComplete = !this.isSearch || !rest || this.#rows.size >= FULL_ROWS;
     if (!this.isComplete) this.#fields = rest;

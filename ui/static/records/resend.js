@@ -1,19 +1,14 @@
 // The buttons that resend dead letters.
 
+import { actionButton } from "../actions.js";
 import { path, send } from "../api.js";
-import { h } from "../dom.js";
 import { t } from "../language.js";
-import { ask, confirm, report, state } from "../parts.js";
 
 /** Resends the dead letters of one topic; calls `onResent` when some may have been resent. */
 export class Resender {
   #path;
   #app;
   #onResent;
-  /** The name of the text for the request that is running. */
-  #activity = null;
-  #result = null;
-  #isClosed = false;
 
   constructor(topic, app, onResent) {
     this.#path = path`/api/topics/${topic}/resend`;
@@ -21,61 +16,43 @@ export class Resender {
     this.#onResent = onResent;
   }
 
-  /** Ask no more questions, because the reader has left the page. */
-  close() {
-    this.#isClosed = true;
-  }
-
   /** Return the button for all letters of the topic. */
   allButton() {
-    return this.#button(t("resendAll"), () => this.#resendAll());
+    return this.#button(t("resendAll"), () => ({
+      question: t("resendAll"),
+      action: t("continue"),
+      fields: [{ name: "error", label: t("errorContains"), hint: t("errorHint") }],
+      submit: ({ error }) => this.#plan({ error: error || null }),
+    }));
   }
 
   /** Return the button for one letter. */
   button({ partition, offset, dead_letter: letter }) {
-    return this.#button(t("resendTo", letter.topic), () => this.#resend({ partition, offset }, 1));
+    return this.#button(t("resendTo", letter.topic), () => this.#plan({ partition, offset }));
   }
 
-  /** Return what is running, or the last result. */
-  status() {
-    if (this.#activity) return h("span", { class: "quiet" }, t(this.#activity));
-    const result = this.#result;
-    return result && state("ok", t("resendResult", result.resent, result.already_resent, result.cancelled));
+  #button(text, change) {
+    return Boolean(this.#app.cluster?.can_write) && actionButton(text, change);
   }
 
-  #button(text, onclick) {
-    return Boolean(this.#app.cluster?.can_write) && h("button", { disabled: Boolean(this.#activity), onclick }, text);
+  /** Count the letters, and ask whether to resend these. */
+  async #plan(selection) {
+    const plan = await send("POST", this.#path, { ...selection, dry_run: true });
+    if (!plan.resent) return { warnings: [[t("nothingResent"), ...skipped(plan)].join(" ")] };
+    return {
+      question: t("resendQuestion", plan.resent, plan.topics.join(", ")),
+      notes: skipped(plan),
+      action: t("resend"),
+      submit: async () => {
+        const result = await send("POST", this.#path, { ...selection, ends: plan.ends }).finally(this.#onResent);
+        if (!result.resent) return { warnings: [[t("nothingResent"), ...skipped(result)].join(" ")] };
+        return { done: t("resendResult", result.resent), warnings: skipped(result) };
+      },
+    };
   }
+}
 
-  async #resendAll() {
-    const answer = await ask(t("resendAll"), t("continue"), [
-      { name: "error", label: t("errorContains"), hint: t("errorHint") },
-    ]);
-    if (!answer) return;
-    const selection = { error: answer.error || null };
-    const plan = await this.#send("counting", { ...selection, dry_run: true });
-    if (plan?.resent) await this.#resend(selection, plan.resent);
-    else this.#show(plan);
-  }
-
-  async #resend(selection, count) {
-    if (this.#isClosed || !await confirm(t("resendQuestion", count), t("resend"))) return;
-    const result = await this.#send("resending", selection);
-    if (!this.#isClosed) this.#onResent();
-    this.#show(result);
-  }
-
-  async #send(activity, body) {
-    this.#activity = activity;
-    this.#show(null);
-    const result = await report(send("POST", this.#path, body));
-    this.#activity = null;
-    this.#app.redraw();
-    return result;
-  }
-
-  #show(result) {
-    this.#result = result;
-    this.#app.redraw();
-  }
+/** Return a sentence for each reason why letters are left out. */
+function skipped(result) {
+  return ["already_resent", "cancelled", "without_original"].filter((name) => result[name]).map((name) => t(`skipped.${name}`, result[name]));
 }

@@ -13,6 +13,11 @@ const nodes = (ids, word) => `${ids.length === 1 ? "node" : "nodes"} ${list(ids,
 const records = ({ from, to }) => (
   to - from === 1 ? `record ${from}` : to - from < 10 ? `records ${from} to ${to - 1}` : count(to - from, "record")
 );
+/** The number of jobs is null if the user may not see the group. */
+const jobsOf = (kind, jobs) => {
+  const noun = kind === "dead" ? "dead letter" : `${kind} job`;
+  return jobs === null ? `the ${noun}s` : count(jobs, noun);
+};
 const capital = (text) => text[0].toUpperCase() + text.slice(1);
 const isOne = ({ from, to }) => to - from === 1;
 
@@ -28,7 +33,24 @@ export default {
   light: "Light",
   dark: "Dark",
   loading: "Loading …",
-  serverGone: "The web UI has stopped. Start the command again, and open the address that it prints.",
+
+  // Errors by their code, where the server's sentence is too technical. ko.sentences.js has further codes.
+  errorDetails: "Details",
+  "error.NO_SERVER": "The web UI has stopped. Start the command again, and open the address that it prints.",
+  "error.NO_RESPONSE": (isChange) => (
+    `The cluster does not respond. Check that its nodes are running.${isChange ? " The change may or may not have been made." : ""}`
+  ),
+  "error.MESSAGE_TOO_LARGE": "The record is too large. Shorten it: the page writes up to 1 MB, and the topic's config max.message.bytes may allow less.",
+  "error.NO_TOKEN": "This page is read-only, because its address had no token. To make changes, open the whole URL that the command has printed.",
+  "error.OLD_TOKEN": "This page is read-only, because each start of the web UI has a new token. To make changes, open the URL that the command has printed last.",
+  "error.READ_ONLY": "This page is read-only for everyone. To make changes, start a web UI of your own with “minikafka ui”.",
+
+  // What is wrong with a field
+  needsText: "Fill in this field.",
+  needsNumber: (min, max) => `Enter a whole number${max ? ` from ${min} to ${max}` : `, ${min} or more`}.`,
+  needsTime: "Enter a date and a time, in 1970 or later.",
+  needsBase64: "This is not Base64. For example, the bytes ff 00 are /wA=",
+  needsHeader: (line) => `The line “${line}” does not have the form name=value.`,
 
   // Parts of all views
   search: "Search",
@@ -106,6 +128,8 @@ export default {
   // Configs
   configs: "Configs",
   changeConfig: (name) => `Change ${name}`,
+  configChanged: (name) => `Changed ${name}.`,
+  configRestored: (name) => `Restored the default of ${name}.`,
   emptyIsDefault: "Leave it empty to restore the default.",
   configsDenied: "This user may not see the configs: that needs the permission describe-configs.",
   noDocumentation: "The broker sends no description.",
@@ -131,6 +155,15 @@ export default {
   segments: "Segments",
   watch: "Replication",
   deleteQuestion: (name) => `Delete the topic ${name} with all its records? This cannot be undone.`,
+  deletesDelayed: (name) => `Its delayed records are deleted too, with the topic ${name}.`,
+  topicCreated: (name, partitions) => `Created the topic ${name} with ${count(partitions, "partition")}.`,
+  topicDeleted: (name) => `Deleted the topic ${name}.`,
+  emptyTopic: "Empty topic",
+  emptyQuestion: (name) => `Delete the records of ${name}? The topic keeps its configs, and its offsets continue.`,
+  recordsOfTopic: (records, name) => `${count(records, "record")} of the topic ${name}`,
+  laterRecordsStay: "Records that arrive from now on stay. The deletion cannot be undone.",
+  topicIsEmpty: (name) => `The topic ${name} has no records.`,
+  topicEmptied: (name, records) => `Deleted ${count(records, "record")} of the topic ${name}.`,
 
   // Records
   writeRecord: "Write a record",
@@ -138,6 +171,12 @@ export default {
   write: "Write",
   key: "Key",
   keyHint: "Records with the same key go to the same partition.",
+  keyFormat: "Format of the key",
+  valueFormat: "Format of the value",
+  "format.text": "Text",
+  "format.base64": "Binary, as Base64",
+  "format.null": "Null: deletes the key in a compacted topic",
+  recordWritten: (partition, offset) => `Wrote the record to partition ${partition}, at offset ${format(offset)}.`,
   headers: "Headers",
   headersHint: "One header on each line, as name=value.",
   from: "Show",
@@ -171,17 +210,15 @@ export default {
   resendAll: "Resend dead letters",
   errorContains: "Error contains",
   errorHint: "Leave it empty for all dead letters of this topic, also those on other pages.",
-  resendQuestion: (letters) => (
-    `Resend ${count(letters, "dead letter")}? Every group of the original topic reads `
-    + `${letters === 1 ? "it" : "them"} again.`
+  resendQuestion: (letters, topics) => (
+    `Resend ${count(letters, "dead letter")}? Every group of ${topics} reads ${letters === 1 ? "it" : "them"} again.`
   ),
-  counting: "Counting dead letters …",
-  resending: "Resending …",
   wasResent: "resent",
-  resendResult: (resent, before, cancelled) => (
-    `${count(resent, "dead letter")} resent.${before ? ` Skipped ${format(before)} that had already been resent.` : ""}`
-    + `${cancelled ? ` Skipped ${count(cancelled, "cancelled job")}.` : ""}`
-  ),
+  resendResult: (resent) => `${count(resent, "dead letter")} resent.`,
+  nothingResent: "No dead letter can be resent.",
+  "skipped.already_resent": (letters) => `Skipped ${format(letters)} that had already been resent.`,
+  "skipped.cancelled": (jobs) => `Skipped ${count(jobs, "cancelled job")}.`,
+  "skipped.without_original": (letters) => `Skipped ${count(letters, "letter")} without a copy, whose original record cannot be read any more.`,
 
   // Queues
   queues: "Queues",
@@ -218,6 +255,7 @@ export default {
   "jobs.parked": "Parked",
   "jobs.cancelled": "Cancelled",
   "jobs.done": "Done",
+  "jobs.gone": "Finished or deleted",
   "jobsTitle.dead": "Dead jobs",
   deadJobsLead: (shown) => (
     "Jobs that have failed for good, also called dead letters. They run again only if you retry them."
@@ -229,6 +267,14 @@ export default {
   "job.cancel": "Cancel job",
   keepJob: "Back",
   cancelQuestion: (task, id) => `Cancel job ${id} of task ${task}? This cannot be undone. If the job is already running, it is not interrupted.`,
+  jobCancelled: (task, id) => `Cancelled job ${id} of task ${task}.`,
+  jobIsDue: (task, id) => `Job ${id} of task ${task} is due now.`,
+  retriesAreDue: (jobs) => `${format(jobs)} ${jobs === 1 ? "retry is" : "retries are"} due now.`,
+  noRetries: "No job is waiting for a retry.",
+  waitsForWorker: "No job runs until you start a worker.",
+  waitsForResume: "No job runs until the queue is resumed.",
+  pauseResult: "Paused the queue.",
+  resumeResult: "Resumed the queue.",
   pauseQueue: "Pause queue",
   resumeQueue: "Resume queue",
   pauseQuestion: (name) => `Pause queue ${name}? Running jobs finish, and all others wait.`,
@@ -268,9 +314,14 @@ export default {
   "purge.waiting": "Purge waiting jobs",
   "purge.delayed": "Purge delayed jobs",
   "purge.dead": "Purge dead letters",
-  purgeQuestion: (kind, jobs, topics) => (
-    `Delete ${count(jobs, kind === "dead" ? "dead letter" : `${kind} job`)}, with all records in ${topics}? This cannot be undone.`
+  purgeQuestion: (kind, jobs) => `Delete ${jobsOf(kind, jobs)}?`,
+  purgeScope: "This deletes all earlier records of their partitions too, also finished ones. In total:",
+  purgeResult: (kind, jobs) => `Purged ${jobsOf(kind, jobs)}.`,
+  purgeMissed: (jobs) => `A worker has moved ${count(jobs, "job")} on since the question, so only the others were deleted. Purge again for the rest.`,
+  behindTransaction: (records) => (
+    `“Waiting” includes ${count(records, "record")} in or behind an open transaction. The lists and the search leave such records out until it ends.`
   ),
+  nothingToPurge: "The queue has no such jobs any more.",
   purgeOtherGroups: (groups) => `Other groups use these topics, and lose the records too: ${groups}.`,
   purgeSparesFetched: "Workers may already have fetched thousands of these jobs. They still run those, unless you restart them.",
   purgeEndangersLetters: "Afterwards, you cannot resend dead letters that were stored without a copy of their record.",
@@ -319,6 +370,9 @@ export default {
   groupConfigsLead: "The configs of a group stay when it is deleted.",
   classicConfigsLead: "A classic group takes its timeouts from its members. These configs apply with group.protocol=consumer.",
   deleteGroupQuestion: (group) => `Delete the group ${group} with its offsets? This cannot be undone.`,
+  groupHasOffsetsIn: (topics) => `It has offsets in: ${topics}.`,
+  groupDeleted: (group) => `Deleted the group ${group}.`,
+  deletedUnread: (records) => `${format(records)} deleted unread`,
   member: "Member",
   members: "Members",
   noMembers: "No consumer of this group is running.",
@@ -341,7 +395,11 @@ export default {
   resetQuestion: (group) => `Change the committed offsets of ${group}?`,
   resetShareQuestion: (group) => `Change the start offsets of ${group}? It also forgets its acknowledgements and delivery counts.`,
   newPosition: "Continue to read at",
-  onlyForOffset: "Only for the choice “Offset”.",
+  resetTimeHint: "In your time zone. The group continues with the first record from this time on.",
+  resetScope: (partitions, topics) => `This changes ${count(partitions, "partition")} of: ${topics}.`,
+  offsetBefore: "Now",
+  offsetAfter: "New",
+  offsetsReset: (partitions) => `Reset the offsets of ${count(partitions, "partition")}.`,
 
   // Events
   eventsLead: "What the nodes have decided, and why. The newest event is at the top. A broker is a node that stores records.",

@@ -15,6 +15,10 @@ const records = ({ from, to }) => (
     : to - from < 10 ? `${from}번부터 ${to - 1}번까지의 레코드` : `레코드 ${format(to - from)}개`
 );
 
+const jobsOf = (kind, jobs) => (
+  `${{ waiting: "대기 작업", delayed: "지연 작업", dead: "데드 레터" }[kind]} ${jobs === null ? "전부" : `${format(jobs)}개`}`
+);
+
 export default {
   // The frame
   sections: "메뉴",
@@ -27,7 +31,24 @@ export default {
   light: "밝게",
   dark: "어둡게",
   loading: "불러오는 중 …",
-  serverGone: "웹 UI가 종료되었습니다. 명령을 다시 실행하고, 출력되는 주소를 여세요.",
+
+  // Errors by their code
+  errorDetails: "자세히",
+  "error.NO_SERVER": "웹 UI가 종료되었습니다. 명령을 다시 실행하고, 출력되는 주소를 여세요.",
+  "error.NO_RESPONSE": (isChange) => (
+    `클러스터가 응답하지 않습니다. 노드가 실행 중인지 확인하세요.${isChange ? " 변경이 적용되었는지는 알 수 없습니다." : ""}`
+  ),
+  "error.MESSAGE_TOO_LARGE": "레코드가 너무 큽니다. 내용을 줄이세요. 이 페이지에서는 1MB까지 쓸 수 있고, 토픽의 max.message.bytes 설정은 그보다 작을 수 있습니다.",
+  "error.NO_TOKEN": "주소에 토큰이 없어서 이 페이지는 읽기 전용입니다. 변경하려면 명령이 출력한 URL 전체를 여세요.",
+  "error.OLD_TOKEN": "웹 UI를 시작할 때마다 토큰이 바뀌므로 이 페이지는 읽기 전용입니다. 변경하려면 명령이 마지막으로 출력한 URL을 여세요.",
+  "error.READ_ONLY": "이 페이지는 누구에게나 읽기 전용입니다. 변경하려면 “minikafka ui” 명령으로 웹 UI를 직접 시작하세요.",
+
+  // What is wrong with a field
+  needsText: "값을 입력하세요.",
+  needsNumber: (min, max) => `${min} 이상${max ? ` ${max} 이하` : ""}의 정수를 숫자로만 입력하세요.`,
+  needsTime: "1970년 이후의 날짜와 시각을 입력하세요.",
+  needsBase64: "Base64 형식이 아닙니다. 예: 바이트 ff 00은 /wA=",
+  needsHeader: (line) => `“${line}” 줄이 이름=값 형식이 아닙니다.`,
 
   // Parts of all views
   search: "검색",
@@ -104,6 +125,8 @@ export default {
   // Configs
   configs: "설정",
   changeConfig: (name) => `${name} 변경`,
+  configChanged: (name) => `${name} 설정을 변경했습니다.`,
+  configRestored: (name) => `${name} 설정을 기본값으로 되돌렸습니다.`,
   emptyIsDefault: "비워 두면 기본값으로 돌아갑니다.",
   configsDenied: "이 사용자는 설정을 볼 수 없습니다. describe-configs 권한이 필요합니다.",
   noDocumentation: "브로커가 설명을 보내지 않았습니다.",
@@ -127,8 +150,17 @@ export default {
   offset: "오프셋",
   offsets: "오프셋",
   segments: "세그먼트",
-  watch: "복제",
+  watch: "복제 과정 보기",
   deleteQuestion: (name) => `토픽 ${name}의 모든 레코드가 함께 삭제되며, 되돌릴 수 없습니다. 삭제할까요?`,
+  deletesDelayed: (name) => `지연 레코드가 들어 있는 ${name} 토픽도 함께 삭제됩니다.`,
+  topicCreated: (name, partitions) => `파티션이 ${format(partitions)}개인 ${name} 토픽을 만들었습니다.`,
+  topicDeleted: (name) => `${name} 토픽을 삭제했습니다.`,
+  emptyTopic: "토픽 비우기",
+  emptyQuestion: (name) => `${name} 토픽의 레코드를 삭제할까요? 설정은 유지되고, 오프셋은 이어집니다.`,
+  recordsOfTopic: (count, name) => `${name} 토픽의 레코드 ${format(count)}개`,
+  laterRecordsStay: "지금부터 도착하는 레코드는 삭제되지 않습니다. 삭제는 되돌릴 수 없습니다.",
+  topicIsEmpty: (name) => `${name} 토픽에는 레코드가 없습니다.`,
+  topicEmptied: (name, count) => `${name} 토픽의 레코드 ${format(count)}개를 삭제했습니다.`,
 
   // Records
   writeRecord: "레코드 쓰기",
@@ -136,6 +168,12 @@ export default {
   write: "쓰기",
   key: "키",
   keyHint: "키가 같은 레코드는 같은 파티션에 저장됩니다.",
+  keyFormat: "키 형식",
+  valueFormat: "값 형식",
+  "format.text": "텍스트",
+  "format.base64": "바이너리(Base64)",
+  "format.null": "null: 컴팩션 토픽에서 키를 삭제합니다",
+  recordWritten: (partition, offset) => `파티션 ${partition}의 오프셋 ${format(offset)}에 레코드를 썼습니다.`,
   headers: "헤더",
   headersHint: "한 줄에 헤더 하나씩 이름=값 형식으로 입력하세요.",
   from: "표시할 위치",
@@ -167,16 +205,15 @@ export default {
   resendAll: "데드 레터 다시 보내기",
   errorContains: "오류에 포함된 텍스트",
   errorHint: "비워 두면 다른 페이지에 있는 것까지 이 토픽의 모든 데드 레터를 선택합니다.",
-  resendQuestion: (letters) => (
-    `데드 레터 ${format(letters)}개를 다시 보낼까요? 원래 토픽의 모든 그룹이 다시 읽게 됩니다.`
+  resendQuestion: (letters, topics) => (
+    `데드 레터 ${format(letters)}개를 다시 보낼까요? ${topics} 토픽의 모든 그룹이 다시 읽게 됩니다.`
   ),
-  counting: "데드 레터를 세는 중 …",
-  resending: "다시 보내는 중 …",
   wasResent: "다시 보냄",
-  resendResult: (resent, before, cancelled) => (
-    `데드 레터 ${format(resent)}개를 다시 보냈습니다.${before ? ` 이미 보낸 ${format(before)}개는 건너뛰었습니다.` : ""}`
-    + `${cancelled ? ` 취소된 작업 ${format(cancelled)}개는 건너뛰었습니다.` : ""}`
-  ),
+  resendResult: (resent) => `데드 레터 ${format(resent)}개를 다시 보냈습니다.`,
+  nothingResent: "다시 보낼 수 있는 데드 레터가 없습니다.",
+  "skipped.already_resent": (letters) => `이미 보낸 ${format(letters)}개는 건너뜁니다.`,
+  "skipped.cancelled": (jobs) => `취소된 작업 ${format(jobs)}개는 건너뜁니다.`,
+  "skipped.without_original": (letters) => `사본이 없고 원본 레코드도 더 이상 읽을 수 없는 ${format(letters)}개는 건너뜁니다.`,
 
   // Queues
   queues: "큐",
@@ -213,6 +250,7 @@ export default {
   "jobs.parked": "보류",
   "jobs.cancelled": "취소됨",
   "jobs.done": "완료",
+  "jobs.gone": "끝났거나 삭제됨",
   "jobsTitle.dead": "데드 레터 작업",
   deadJobsLead: (shown) => (
     "최종적으로 실패한 작업입니다. 직접 재시도해야 다시 실행됩니다."
@@ -224,6 +262,14 @@ export default {
   "job.cancel": "작업 취소",
   keepJob: "돌아가기",
   cancelQuestion: (task, id) => `${task} 태스크의 ${id} 작업을 취소할까요? 되돌릴 수 없습니다. 이미 실행 중인 작업은 중단되지 않습니다.`,
+  jobCancelled: (task, id) => `${task} 태스크의 ${id} 작업을 취소했습니다.`,
+  jobIsDue: (task, id) => `${task} 태스크의 ${id} 작업을 바로 실행하도록 했습니다.`,
+  retriesAreDue: (jobs) => `재시도 ${format(jobs)}개를 바로 실행하도록 했습니다.`,
+  noRetries: "재시도를 기다리는 작업이 없습니다.",
+  waitsForWorker: "워커를 시작해야 작업이 실행됩니다.",
+  waitsForResume: "큐를 재개해야 작업이 실행됩니다.",
+  pauseResult: "큐를 일시 정지했습니다.",
+  resumeResult: "큐를 재개했습니다.",
   pauseQueue: "큐 일시 정지",
   resumeQueue: "큐 재개",
   pauseQuestion: (name) => `${name} 큐를 일시 정지할까요? 실행 중인 작업은 끝까지 실행되고, 나머지는 대기합니다.`,
@@ -261,10 +307,14 @@ export default {
   "purge.waiting": "대기 작업 비우기",
   "purge.delayed": "지연 작업 비우기",
   "purge.dead": "데드 레터 비우기",
-  purgeQuestion: (kind, jobs, topics) => (
-    `${{ waiting: "대기 작업", delayed: "지연 작업", dead: "데드 레터" }[kind]} ${format(jobs)}개를 포함해 `
-    + `${topics} 토픽의 모든 레코드를 삭제할까요? 되돌릴 수 없습니다.`
+  purgeQuestion: (kind, jobs) => `${jobsOf(kind, jobs)}를 삭제할까요?`,
+  purgeScope: "같은 파티션의 이전 레코드는 처리가 끝난 것까지 모두 삭제됩니다. 삭제되는 전체 레코드:",
+  purgeResult: (kind, jobs) => `${jobsOf(kind, jobs)}를 비웠습니다.`,
+  purgeMissed: (jobs) => `확인하는 동안 워커가 작업 ${format(jobs)}개를 옮겨서 나머지만 삭제했습니다. 남은 작업은 다시 비우세요.`,
+  behindTransaction: (count) => (
+    `“대기”에는 열린 트랜잭션 안이나 그 뒤에 있는 레코드 ${format(count)}개가 포함됩니다. 트랜잭션이 끝날 때까지 목록과 검색에는 나오지 않습니다.`
   ),
+  nothingToPurge: "큐에 해당하는 작업이 더 이상 없습니다.",
   purgeOtherGroups: (groups) => `이 토픽을 쓰는 다른 그룹도 레코드를 잃습니다: ${groups}.`,
   purgeSparesFetched: "워커가 이미 작업 수천 개를 가져왔을 수 있습니다. 워커를 다시 시작하지 않으면 그 작업은 실행됩니다.",
   purgeEndangersLetters: "삭제한 뒤에는 원본 레코드의 사본 없이 저장된 데드 레터를 다시 보낼 수 없습니다.",
@@ -313,6 +363,9 @@ export default {
   groupConfigsLead: "그룹을 삭제해도 설정은 남습니다.",
   classicConfigsLead: "클래식 그룹의 타임아웃은 멤버가 정합니다. 이 설정은 group.protocol=consumer일 때 적용됩니다.",
   deleteGroupQuestion: (group) => `${group} 그룹과 그 오프셋을 삭제할까요? 되돌릴 수 없습니다.`,
+  groupHasOffsetsIn: (topics) => `오프셋이 있는 토픽: ${topics}`,
+  groupDeleted: (group) => `${group} 그룹을 삭제했습니다.`,
+  deletedUnread: (count) => `읽기 전에 삭제됨: ${format(count)}개`,
   member: "멤버",
   members: "멤버",
   noMembers: "지금 실행 중인 컨슈머가 없습니다.",
@@ -335,7 +388,11 @@ export default {
   resetQuestion: (group) => `그룹 ${group}의 커밋된 오프셋을 변경할까요?`,
   resetShareQuestion: (group) => `그룹 ${group}의 시작 오프셋을 변경할까요? 확인 응답과 전달 횟수도 지워집니다.`,
   newPosition: "이어서 읽을 위치",
-  onlyForOffset: "“오프셋”을 고른 경우에만 입력하세요.",
+  resetTimeHint: "현재 시간대 기준입니다. 그룹은 이 시각 이후의 첫 레코드부터 읽습니다.",
+  resetScope: (partitions, topics) => `다음 토픽의 파티션 ${format(partitions)}개가 바뀝니다: ${topics}`,
+  offsetBefore: "현재",
+  offsetAfter: "변경 후",
+  offsetsReset: (partitions) => `파티션 ${format(partitions)}개의 오프셋을 재설정했습니다.`,
 
   // Events
   eventsLead: "노드가 내린 결정과 그 이유입니다. 최신 이벤트가 맨 위에 있습니다. 브로커는 레코드를 저장하는 노드입니다.",

@@ -187,6 +187,7 @@ export default {
 
   // Queues
   "queue {} has no job with the id {}; it may have finished": "{1} 큐에 ID가 {2}인 작업이 없습니다. 이미 끝났을 수 있습니다",
+  "job {} cannot be retried: its dead letter or its record is gone": "{1} 작업의 데드 레터나 원본 레코드가 없어서 재시도할 수 없습니다",
   "job {} is {}, so there is nothing to cancel": "{1} 작업은 {2} 상태여서 취소할 수 없습니다",
   "job {} is {}: only a retrying or dead job can be retried": "{1} 작업은 {2} 상태입니다. 재시도 중이거나 데드 레터가 된 작업만 재시도할 수 있습니다",
   "this user may not write to partition {} of topic {}, or create it; to allow it: {}":
@@ -205,6 +206,45 @@ export default {
   "dynamic group config": "그룹에서 변경됨",
   "dynamic broker config": "노드에서 변경됨",
   "dynamic default broker config": "모든 노드에서 변경됨",
+
+  // Errors by their code, for sentences that are not in this list. The first one stands for all other codes.
+  "UNKNOWN_SERVER_ERROR": "요청을 처리하지 못했습니다. 원인은 “자세히”에 영어로 나와 있습니다.",
+  "INVALID_TOPIC_EXCEPTION": "쓸 수 없는 토픽 이름입니다. 영문자, 숫자, '.', '_', '-'만 249자까지 쓸 수 있습니다.",
+  "TOPIC_ALREADY_EXISTS": "같은 이름의 토픽이 이미 있습니다. 다른 이름을 쓰세요.",
+  "UNKNOWN_TOPIC_OR_PARTITION": "클러스터에 이 토픽이나 파티션이 없습니다.",
+  "INVALID_PARTITIONS": "클러스터가 허용하지 않는 파티션 수입니다. 더 작은 수를 입력하세요.",
+  "INVALID_REPLICATION_FACTOR": "복제본 수는 실행 중인 노드 수보다 많을 수 없습니다.",
+  "INVALID_CONFIG": "이 설정에 쓸 수 없는 값입니다. 허용되는 값은 “자세히”를 참고하세요.",
+  "INVALID_RECORD": "토픽이 이 레코드를 받지 않습니다. 컴팩션 토픽의 레코드에는 키가 있어야 합니다.",
+  "POLICY_VIOLATION": "설정이 이 변경을 허용하지 않습니다. 토픽을 비우려면 cleanup.policy에 delete가 있어야 합니다.",
+  "NOT_ENOUGH_REPLICAS": "동기화된 복제본이 부족합니다. 멈춘 노드를 시작하세요.",
+  "LEADER_NOT_AVAILABLE": "리더가 없는 파티션이 있습니다. 멈춘 노드를 시작하세요.",
+  "BROKER_NOT_AVAILABLE": "클러스터에 이 노드가 없거나, 노드가 실행 중이 아닙니다.",
+  "GROUP_ID_NOT_FOUND": "클러스터에 이 그룹이나 큐가 없습니다.",
+  "NON_EMPTY_GROUP": "그룹에 멤버가 있습니다. 먼저 컨슈머를 모두 종료하세요.",
+  "UNKNOWN_MEMBER_ID": "그룹에 멤버가 있습니다. 먼저 컨슈머를 모두 종료하세요.",
+  "SASL_AUTHENTICATION_FAILED": "클러스터에 로그인하지 못했습니다. 웹 UI의 클라이언트 설정을 확인하세요.",
+  "{}_AUTHORIZATION_FAILED": "웹 UI의 사용자에게 필요한 권한이 없습니다({1}).",
+
+  // Refusals of the web UI
+  "reading needs the token: open the URL that the command printed": "읽으려면 토큰이 필요합니다. 명령이 마지막으로 출력한 URL 전체를 여세요",
+  "topic '{}' has no partition {}": "{1} 토픽에는 파티션 {2}이/가 없습니다",
+  "topic '{}' was deleted and created again, so nothing was deleted now":
+    "{1} 토픽이 그사이에 삭제되었다가 다시 만들어졌습니다. 그래서 아무것도 삭제하지 않았습니다",
+  "the offsets of group '{}' have changed in the meantime, so none was reset":
+    "{1} 그룹의 오프셋이 그사이에 바뀌었습니다. 그래서 아무것도 재설정하지 않았습니다",
+  "found no offsets of group '{}' to reset: to set new ones, run `minikafka group reset-offsets` with --topic":
+    "{1} 그룹에는 재설정할 오프셋이 없습니다. 새로 정하려면 `minikafka group reset-offsets` 명령을 --topic 옵션과 함께 실행하세요",
+  "workers keep their jobs or their state in '{}'; to delete a queue's {} jobs, use `minikafka queue purge QUEUE --{}`":
+    "{1} 토픽에는 워커의 작업이나 상태가 저장됩니다. 작업을 삭제하려면 큐 페이지에서 비우세요",
+  "the Schema Registry needs '{}'; delete schemas through its REST API":
+    "{1} 토픽은 스키마 레지스트리에 필요합니다. 스키마는 REST API로 삭제하세요",
+  "without the records of '{}', dead letters could be resent twice": "{1} 토픽의 레코드가 없으면 데드 레터를 두 번 보낼 수 있습니다",
+  "the flow has stopped: start it again": "흐름이 멈췄습니다. 다시 시작하세요",
+  "the flow is not running: start it first": "흐름이 실행 중이 아닙니다. 먼저 시작하세요",
+  "the group of the flow has at most {} members": "흐름의 그룹에는 멤버를 {1}개까지만 둘 수 있습니다",
+  "the second group is already reading": "두 번째 그룹이 이미 읽고 있습니다",
+  "at most {} records may wait: let the members catch up": "레코드는 {1}개까지만 대기할 수 있습니다. 멤버가 따라잡을 때까지 기다리세요",
 
   // Problems of the cluster
   "a retention limit on topic {} deletes jobs that have not run yet; to keep them, set {}=-1":

@@ -1,9 +1,10 @@
 // The configs of a topic, a node or a group, with their sources and meanings.
 
+import { actionButton } from "../actions.js";
 import { path, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { Table, ask, report, sentence, showMessage, state, wrappable } from "../parts.js";
+import { Table, sentence, state, wrappable } from "../parts.js";
 
 /** Return a function that makes the table of such rows as /api/configs returns; null stands for a denial. */
 export function configTable(kind, name, app) {
@@ -19,11 +20,10 @@ export function configTable(kind, name, app) {
       title: "value",
       cell: (row) => [
         h("code", { class: row.is_default ? "quiet" : "chosen" }, row.is_sensitive ? "••••" : row.value ?? "–"),
-        app.cluster?.can_write && !row.is_read_only && h("button", {
+        app.cluster?.can_write && !row.is_read_only && actionButton(t("change"), () => change(row), {
           class: "plain edit",
           "aria-label": `${t("change")}: ${row.name}`,
-          onclick: () => change(row),
-        }, t("change")),
+        }),
       ],
     },
     {
@@ -34,17 +34,17 @@ export function configTable(kind, name, app) {
     },
   ], app.redraw, (row) => `${row.name} ${row.value}`);
 
-  async function change(row) {
+  function change(row) {
     const hint = row.warning ? state("warning", sentence(row.warning)) : t("emptyIsDefault");
-    const answer = await ask(t("changeConfig", row.name), t("change"), [
-      { name: "value", label: t("value"), value: row.value ?? "", hint },
-    ]);
-    if (!answer) return;
-    const body = { [row.name]: answer.value === "" ? null : answer.value };
-    await report(send("PATCH", path`/api/configs/${kind}/${name}`, body).then(({ warnings = [] }) => {
-      for (const warning of warnings) showMessage("warning", warning);
-      return app.reload();
-    }));
+    return {
+      question: t("changeConfig", row.name),
+      action: t("change"),
+      fields: [{ name: "value", label: t("value"), value: row.value, hint }],
+      submit: async ({ value }) => {
+        const { warnings = [] } = await send("PATCH", path`/api/configs/${kind}/${name}`, { [row.name]: value || null });
+        return { done: t(value ? "configChanged" : "configRestored", row.name), warnings: warnings.map(sentence) };
+      },
+    };
   }
 
   // Configs that were chosen matter most.

@@ -1,10 +1,12 @@
 // Groups of all types: members, assignment, lag and configs.
 
+import { actionButton } from "../actions.js";
 import { path, poll, send } from "../api.js";
+import { wholeNumber } from "../dialog.js";
 import { h } from "../dom.js";
 import { groupState, groupType, isFull, ownersOf, progress } from "../groups.js";
 import { number, t } from "../language.js";
-import { Table, ask, chapterLink, checkbox, confirm, facts, nameLink, numberColumn, report, state, wrappable } from "../parts.js";
+import { Table, chapterLink, checkbox, facts, loading, nameLink, numberColumn, state, wrappable } from "../parts.js";
 import { configTable } from "./configs.js";
 
 const CHAPTERS = { classic: 7, consumer: 7, share: 13 };
@@ -49,7 +51,7 @@ export class GroupsView {
     return [
       h("h1", null, t("groups")),
       h("p", { class: "lead" }, t("groupsLead")),
-      rows ? this.#table(rows) : h("p", { class: "quiet" }, t("loading")),
+      rows ? this.#table(rows) : loading(this.#app),
       this.#rows?.some((row) => row.is_internal) && checkbox(t("internalGroups"), (isChecked) => {
         this.#withInternal = isChecked;
         this.#app.redraw();
@@ -78,12 +80,14 @@ export class GroupView {
       { title: "partition", value: nameOf, cell: (row) => nameLink("topics", row.topic, nameOf(row)) },
       ...columns,
       numberColumn("end", "end", { isMinor: true }),
-      numberColumn("lag", "lag"),
+      numberColumn("lag", "lag", {
+        cell: (row) => [number(row.lag), row.deleted > 0 && h("small", { class: "deleted quiet" }, t("deletedUnread", row.deleted))],
+      }),
     ], app.redraw, (row) => row.topic);
     this.#tables = {
       committed: table(
         { title: "member", isMinor: true, cell: (row) => ownersOf(this.#group, row) || "–" },
-        numberColumn("committed", "offset", { isMinor: true }),
+        numberColumn("committed", "offset"),
       ),
       share: table(
         { title: "members", isNumber: true, isMinor: true, cell: (row) => number(row.member_ids.length) },
@@ -114,13 +118,12 @@ export class GroupView {
       h("div", { class: "title" },
         h("h1", null, wrappable(this.#id)),
         mayChange && h("div", { class: "buttons" },
-          h("button", { onclick: () => this.#reset() }, t("resetOffsets")),
-          h("button", { onclick: () => this.#delete() }, t("delete")))),
+          actionButton(t("resetOffsets"), () => this.#reset(group)),
+          actionButton(t("delete"), () => this.#delete(group)))),
       h("nav", { class: "tabs", "aria-label": this.#id },
         tab("state", path`#/groups/${this.#id}`, !this.#showsConfigs),
         tab("configs", path`#/groups/${this.#id}/configs`, this.#showsConfigs)),
-      (this.#showsConfigs ? this.#configPart() : group && this.#statePart(group))
-        ?? h("p", { class: "quiet" }, t("loading")),
+      (this.#showsConfigs ? this.#configPart() : group && this.#statePart(group)) ?? loading(this.#app),
     ];
   }
 
@@ -165,35 +168,65 @@ export class GroupView {
     ];
   }
 
-  async #delete() {
-    if (!await confirm(t("deleteGroupQuestion", this.#id), t("delete"))) return;
-    if (await report(send("DELETE", path`/api/groups/${this.#id}`))) location.hash = "#/groups";
+  #delete(group) {
+    const topics = topicsOf(group);
+    return {
+      question: t("deleteGroupQuestion", this.#id),
+      notes: [topics.length > 0 && wrappable(t("groupHasOffsetsIn", topics.join(", ")))],
+      action: t("delete"),
+      submit: async () => {
+        await send("DELETE", path`/api/groups/${this.#id}`);
+        return { done: t("groupDeleted", this.#id), goTo: "#/groups" };
+      },
+    };
   }
 
-  /** Show the new offsets before they change. */
-  async #reset() {
-    const answer = await ask(t("resetOffsets"), t("continue"), [
-      {
-        name: "to",
-        label: t("newPosition"),
-        options: [["beginning", t("beginning")], ["end", t("newest")], ["offset", t("offset")]],
-      },
-      { name: "value", label: t("offset"), hint: t("onlyForOffset") },
-    ]);
-    if (!answer) return;
-    const body = { to: answer.to };
-    if (answer.to === "offset") body.value = Number(answer.value);
-    const url = path`/api/groups/${this.#id}/offsets`;
-    const plan = await report(send("POST", url, { ...body, dry_run: true }));
-    if (!plan) return;
-    const lines = plan.partitions.map((row) => (
-      `${row.topic}-${row.partition}: ${number(row.before)} → ${number(row.after)}`
-    ));
-    const shown = [...lines.slice(0, 10), ...(lines.length > 10 ? ["…"] : [])].join("\n");
-    const question = t(this.#group.type === "share" ? "resetShareQuestion" : "resetQuestion", this.#id);
-    if (!await confirm(`${question}\n${shown}`, t("resetOffsets"))) return;
-    await report(send("POST", url, body).then(this.#app.reload));
+  #reset(group) {
+    const positions = [["beginning", t("beginning")], ["end", t("newest")], ["offset", t("offset")], ["timestamp", t("time")]];
+    return {
+      question: t("resetOffsets"),
+      action: t("continue"),
+      fields: [
+        { name: "topic", label: t("topic"), options: [["", t("all")], ...topicsOf(group).map((name) => [name, name])] },
+        { name: "to", label: t("newPosition"), options: positions },
+        { name: "offset", label: t("offset"), when: ({ to }) => to === "offset", parse: wholeNumber(0) },
+        { name: "time", label: t("time"), hint: t("resetTimeHint"), type: "datetime-local", when: ({ to }) => to === "timestamp", parse: timeIn },
+      ],
+      submit: ({ topic, to, offset, time }) => this.#planReset(group, { topic: topic || null, to, value: offset ?? time }),
+    };
   }
+
+  /** Show all new offsets, and then set exactly these. */
+  async #planReset(group, choice) {
+    const url = path`/api/groups/${this.#id}/offsets`;
+    const { partitions } = await send("POST", url, { ...choice, dry_run: true });
+    const cells = (name, first, ...others) => h("tr", null, h(name, null, first), others.map((each) => h(name, { class: "number" }, each)));
+    return {
+      question: t(group.type === "share" ? "resetShareQuestion" : "resetQuestion", this.#id),
+      notes: [
+        wrappable(t("resetScope", partitions.length, topicsOf({ partitions }).join(", "))),
+        h("div", { class: "scroll" }, h("table", null,
+          cells("th", t("partition"), t("offsetBefore"), t("offsetAfter")),
+          partitions.map((row) => cells("td", wrappable(nameOf(row)), number(row.before), number(row.after))))),
+      ],
+      action: t("resetOffsets"),
+      submit: async () => {
+        await send("POST", url, { partitions });
+        return { done: t("offsetsReset", partitions.length) };
+      },
+    };
+  }
+}
+
+function topicsOf({ partitions }) {
+  return [...new Set(partitions.map((row) => row.topic))];
+}
+
+/** Return the ms since 1970 for the text of a field with a local time. */
+function timeIn(text) {
+  const ms = new Date(text).getTime();
+  if (!(ms >= 0)) throw new Error(t("needsTime"));
+  return ms;
 }
 
 function nameOf({ topic, partition }) {

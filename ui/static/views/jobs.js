@@ -3,10 +3,13 @@
 import { listen, path } from "../api.js";
 import { h } from "../dom.js";
 import { number, t, time } from "../language.js";
-import { Table, facts, select, sentence, state, wrappable } from "../parts.js";
+import { Table, errorState, facts, select, state, wrappable } from "../parts.js";
 
 const STATES = ["retrying", "dead", "parked", "waiting", "delayed", "cancelled", "done"];
+const FINAL_STATES = ["cancelled", "done", "gone"];
 const MAX_CELL_CHARACTERS = 200;
+/** The pause before an open job is looked up again, as a multiple of the time that the last search took. */
+const PAUSE_PER_DURATION = 5;
 
 /** A search reads all jobs of the queue, so it runs only when the reader asks. */
 export class JobSearch {
@@ -19,6 +22,8 @@ export class JobSearch {
   /** The last event of the server: { done, total }, { jobs, has_more } or { error }. */
   #found = null;
   #opened = null;
+  #following = null;
+  #followAtMs = 0;
 
   /** `buttonsOf` returns the buttons that change a job. */
   constructor(groupId, redraw, buttonsOf) {
@@ -34,18 +39,47 @@ export class JobSearch {
     ], redraw);
   }
 
-  /** Search by `state`, `task`, `id` and `search`; without a query, repeat the last search, if any. */
-  start(query = this.#query) {
-    this.#opened = null;
-    if (!query) return;
+  /** Search by `state`, `task`, `id` and `search`. */
+  start(query) {
     this.close();
     this.#query = query;
     this.#stream = search(this.#groupId, query, (found) => this.#show(found));
     this.#show({ done: 0, total: 0 });
   }
 
+  /** Read the open job, or else the results, again after a change. */
+  repeat() {
+    if (this.#opened) {
+      this.#stopFollowing();
+      this.follow();
+    } else if (this.#query) this.start(this.#query);
+  }
+
+  /** Look up the present state of the open job, unless it is final. */
+  follow() {
+    const job = this.#opened;
+    const startMs = performance.now();
+    if (!job || FINAL_STATES.includes(job.state) || this.#following || startMs < this.#followAtMs) return;
+    this.#following = search(this.#groupId, job.job_id ? { id: job.job_id } : { state: job.state }, (found) => {
+      if (found.total !== undefined) return;
+      this.#stopFollowing();
+      this.#followAtMs = startMs + (performance.now() - startMs) * (PAUSE_PER_DURATION + 1);
+      const isSame = (each) => keyOf(each) === keyOf(job);
+      const present = found.jobs?.find(isSame) ?? (found.error || found.has_more ? job : { ...job, state: "gone" });
+      this.#opened = present;
+      if (this.#found?.jobs) this.#found.jobs = this.#found.jobs.map((each) => (isSame(each) ? present : each));
+      this.#redraw();
+    });
+  }
+
+  #stopFollowing() {
+    this.#following?.close();
+    [this.#following, this.#followAtMs] = [null, 0];
+  }
+
   close() {
     this.#stream?.close();
+    this.#stopFollowing();
   }
 
   render() {
@@ -74,13 +108,14 @@ export class JobSearch {
 
   /** Show a job that this or another search has found. */
   open(job) {
+    this.#stopFollowing();
     this.#opened = job;
     this.#redraw();
     scrollToSearch();
   }
 
   #result({ done, total, jobs, has_more: hasMore, error }) {
-    if (error) return h("p", { role: "alert" }, state("error", sentence(error)));
+    if (error) return h("div", { role: "alert" }, errorState({ message: error }));
     if (!jobs) {
       return h("p", { class: "pager" },
         h("progress", { value: done, max: total || 1, "aria-label": t("search") }),
@@ -142,8 +177,8 @@ export class DeadJobs {
     const { jobs, has_more: hasMore, error } = this.#found;
     return (Boolean(error) || jobs.length > 0) && h("section", { key: "dead", class: "jobs dead" },
       h("h2", null, t("jobsTitle.dead")),
-      h("p", { class: "lead" }, error ? sentence(error) : t("deadJobsLead", hasMore && jobs.length)),
-      jobs && this.#table.render(jobs, () => undefined));
+      error ? errorState({ message: error }) : h("p", { class: "lead" }, t("deadJobsLead", hasMore && jobs.length)),
+      jobs && this.#table.render(jobs, keyOf));
   }
 }
 
@@ -179,13 +214,19 @@ export function second(ms) {
   return time(ms).replace(/\.\d+$/, "");
 }
 
+/** What identifies a job while it moves between topics; as in tasks/admin/search.py. */
+function keyOf(job) {
+  return JSON.stringify(job.job_id ? [job.job_id, job.task, job.arguments] : [job.topic, job.partition, job.offset]);
+}
+
 function search(groupId, query, onEvent) {
   const url = `${path`/api/queues/${groupId}/jobs`}?${new URLSearchParams(query)}`;
   return listen(() => url, { search: onEvent });
 }
 
-/** What the time of a job means: "ended", "since" or "due"; null if it is cancelled, but still stored. */
+/** What the time of a job means: "ended", "since" or "due"; null if it is gone, or cancelled but still stored. */
 function timeMeaning(job) {
+  if (job.state === "gone") return null;
   if (job.state === "dead" || job.duration_ms !== null) return "ended";
   if (job.state === "cancelled") return null;
   return job.state === "waiting" ? "since" : "due";
@@ -206,7 +247,7 @@ function details(job, buttons) {
     facts(
       [t("state"), stateOf(job)],
       [t("task"), wrappable(job.task ?? "–")],
-      ...job.state === "cancelled" ? [] : [[t(meaning === "ended" ? "jobAttempts" : "nextAttempt"), number(job.attempt)]],
+      ...["cancelled", "gone"].includes(job.state) ? [] : [[t(meaning === "ended" ? "jobAttempts" : "nextAttempt"), number(job.attempt)]],
       ...meaning ? [[t(`timeTitle.${meaning}`), second(job.time_ms)]] : [],
       ...job.state === "done" ? [[t("jobDuration"), `${number(Math.round(job.duration_ms))} ms`]] : [],
       [t("jobId"), h("code", null, job.job_id ?? "–")],

@@ -1,10 +1,12 @@
 // Task queues and the groups of plain workers: their jobs, workers and dead letters.
 
+import { actionButton } from "../actions.js";
 import { path, poll, send } from "../api.js";
 import { h } from "../dom.js";
 import { groupType } from "../groups.js";
 import { duration, number, t } from "../language.js";
-import { Table, ask, confirm, facts, nameLink, numberColumn, report, state, wrappable } from "../parts.js";
+import { Table, facts, loading, nameLink, numberColumn, state, wrappable } from "../parts.js";
+import { deletedRecords } from "../records/deleted.js";
 import { DeadJobs, JobSearch, argumentsColumn, errorColumn, scrollToSearch, second, taskColumn, timeColumn } from "./jobs.js";
 
 const KINDS = ["waiting", "delayed", "dead"];
@@ -32,6 +34,7 @@ export function queueLink(queue, text = queue.name) {
 
 /** All queues. */
 export class QueuesView {
+  #app;
   #rows = null;
   #table;
 
@@ -40,6 +43,7 @@ export class QueuesView {
   }
 
   constructor(app) {
+    this.#app = app;
     this.#table = new Table([
       { title: "name", value: (row) => row.name, cell: (row) => [queueLink(row), " ", pauseMark(row)] },
       { title: "type", isMinor: true, value: kindOf, cell: kindOf },
@@ -64,7 +68,7 @@ export class QueuesView {
       h("p", { class: "lead" }, t("queuesLead")),
       this.#rows
         ? h("div", { class: "names queues" }, this.#table.render(this.#rows, (row) => row.group_id))
-        : h("p", { class: "quiet" }, t("loading")),
+        : loading(this.#app),
     ];
   }
 }
@@ -78,7 +82,6 @@ export class QueueView {
   #search;
   #schedules;
   #dead;
-  #isChanging = false;
 
   get title() {
     return this.#queue?.name ?? this.#id;
@@ -108,6 +111,7 @@ export class QueueView {
     this.#queue = await poll(path`/api/queues/${this.#id}`);
     this.#tables ??= { waiting: this.#jobTable("timeTitle.since"), delayed: this.#jobTable("timeTitle.due") };
     this.#dead.update(this.#queue.dead ?? 0);
+    this.#search.follow();
     return this.#queue;
   }
 
@@ -116,7 +120,7 @@ export class QueueView {
     return [
       h("p", { class: "path" }, h("a", { href: "#/queues" }, t("queues"))),
       h("h1", null, wrappable(this.title)),
-      queue ? this.#content(queue) : h("p", { class: "quiet" }, t("loading")),
+      queue ? this.#content(queue) : loading(this.#app),
     ];
   }
 
@@ -139,6 +143,7 @@ export class QueueView {
         [t("nextDue"), second(queue.next_due_ms)],
         [t("jobs.dead"), dead(queue)],
       ),
+      queue.behind_transaction > 0 && h("p", { key: "transaction" }, state("warning", t("behindTransaction", queue.behind_transaction))),
       h("div", { class: "places" }, facts(
         [t("topics"), topicLinks(queue.topics)],
         [t("queueGroup"), queue.group_type
@@ -148,10 +153,10 @@ export class QueueView {
       )),
       this.#app.cluster?.can_write && h("div", { key: "buttons", class: "buttons" },
         queue.is_task_queue && (queue.is_paused
-          ? this.#button("resumeQueue", () => this.#change("resume"), "main")
+          ? this.#button("resumeQueue", () => this.#resume(), "main")
           : this.#button("pauseQueue", () => this.#pause())),
-        (queue.retrying > 0 || queue.may_have_more_retries) && this.#button("retryNow", () => this.#change("retry"), "main"),
-        purgeable.map((kind) => h("button", { key: kind, onclick: () => this.#purge(kind) }, t(`purge.${kind}`)))),
+        (queue.retrying > 0 || queue.may_have_more_retries) && this.#button("retryNow", () => this.#retryAll(), "main"),
+        purgeable.map((kind) => this.#button(`purge.${kind}`, () => this.#purge(kind)))),
       this.#search.render(),
       this.#dead.render(),
       queue.schedules.length > 0 && h("section", { key: "schedules", class: "jobs" },
@@ -185,53 +190,91 @@ export class QueueView {
     scrollToSearch();
   }
 
-  #button(text, onclick, kind) {
-    return h("button", { key: text, class: kind, disabled: this.#isChanging, onclick }, t(text));
+  #button(text, change, kind) {
+    return actionButton(t(text), change, { key: text, class: kind });
   }
 
   #jobButtons(job) {
     const verbs = this.#app.cluster?.can_write && job.job_id && VERBS[job.state];
     return verbs && h("div", { class: "buttons" },
-      verbs.map((verb) => this.#button(`job.${verb}`, () => this.#changeJob(verb, job))));
+      verbs.map((verb) => this.#button(`job.${verb}`, () => (verb === "retry" ? this.#retry(job) : this.#cancel(job)))));
   }
 
-  async #pause() {
+  #send(verb, body) {
+    return send("POST", path`/api/queues/${this.#queue.group_id}/${verb}`, body);
+  }
+
+  #pause() {
     const options = [["", t("untilResumed")], ...PAUSE_MINUTES.map((each) => [`${each}m`, duration(each * 60_000)])];
-    const question = t("pauseQuestion", this.#queue.name);
-    const answer = await ask(question, t("pauseQueue"), [{ name: "for", label: t("pauseLength"), options }]);
-    if (answer) await this.#change("pause", answer.for ? answer : {});
+    return {
+      question: t("pauseQuestion", this.#queue.name),
+      action: t("pauseQueue"),
+      fields: [{ name: "for", label: t("pauseLength"), options }],
+      submit: async (answer) => {
+        await this.#send("pause", answer.for ? answer : {});
+        return { done: t("pauseResult") };
+      },
+    };
   }
 
-  async #changeJob(verb, job) {
-    const question = t("cancelQuestion", job.task, job.job_id);
-    if (verb === "cancel" && !await confirm(question, t("job.cancel"), t("keepJob"))) return;
-    await this.#change(`${verb}-job`, { id: job.job_id });
+  async #resume() {
+    await this.#send("resume");
+    return { done: t("resumeResult") };
   }
 
-  async #change(verb, body) {
-    this.#isChanging = true;
-    this.#app.redraw();
-    const result = await report(send("POST", path`/api/queues/${this.#queue.group_id}/${verb}`, body));
-    if (result?.was === "dead") this.#dead.expire();
-    if (result && !("is_paused" in result)) this.#search.start();
-    this.#isChanging = false;
-    this.#app.redraw();
-    await this.#app.reload();
+  async #retryAll() {
+    const { retries } = await this.#send("retry");
+    return retries ? this.#due(t("retriesAreDue", retries)) : { warnings: [t("noRetries")] };
   }
 
-  /** Say what will be deleted, and who else loses it, before anything changes. */
+  async #retry(job) {
+    const { was } = await this.#send("retry-job", { id: job.job_id });
+    if (was === "dead") this.#dead.expire();
+    this.#search.repeat();
+    return this.#due(t("jobIsDue", job.task, job.job_id));
+  }
+
+  /** The result of a retry, with the reason if nothing is going to run yet. */
+  #due(done) {
+    const { is_paused: isPaused, workers: count } = this.#queue;
+    return { done, warnings: [isPaused && t("waitsForResume"), count === 0 && t("waitsForWorker")].filter(Boolean) };
+  }
+
+  #cancel(job) {
+    return {
+      question: t("cancelQuestion", job.task, job.job_id),
+      action: t("job.cancel"),
+      refusal: t("keepJob"),
+      submit: async () => {
+        await this.#send("cancel-job", { id: job.job_id });
+        this.#search.repeat();
+        return { done: t("jobCancelled", job.task, job.job_id) };
+      },
+    };
+  }
+
+  /** Say what will be deleted, and who else loses it. Then delete exactly that. */
   async #purge(kind) {
-    const url = path`/api/queues/${this.#queue.group_id}/purge`;
-    const plan = await report(send("POST", url, { kind, dry_run: true }));
-    if (!plan) return;
-    const lines = [
-      t("purgeQuestion", kind, plan.counts[kind] ?? 0, plan.topics.join(", ")),
-      plan.other_groups.length > 0 && t("purgeOtherGroups", plan.other_groups.join(", ")),
-      plan.endangers_letters && t("purgeEndangersLetters"),
-      plan.spares_fetched && t("purgeSparesFetched"),
-    ];
-    if (!await confirm(lines.filter(Boolean).join("\n"), t("delete"))) return;
-    await report(send("POST", url, { kind }).then(this.#app.reload));
+    const { counts, deletions, ...plan } = await this.#send("purge", { kind, dry_run: true });
+    if (!deletions.length) return { warnings: [t("nothingToPurge")] };
+    return {
+      question: t("purgeQuestion", kind, counts[kind]),
+      notes: [
+        t("purgeScope"),
+        ...deletedRecords(deletions),
+        ...[
+          plan.other_groups.length > 0 && t("purgeOtherGroups", plan.other_groups.join(", ")),
+          plan.endangers_letters && t("purgeEndangersLetters"),
+          plan.spares_fetched && t("purgeSparesFetched"),
+        ].map((text) => text && state("warning", text)),
+      ],
+      action: t("delete"),
+      submit: async () => {
+        const { moved } = await this.#send("purge", { deletions });
+        this.#search.repeat();
+        return moved ? { warnings: [t("purgeMissed", moved)] } : { done: t("purgeResult", kind, counts[kind]) };
+      },
+    };
   }
 }
 

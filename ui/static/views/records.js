@@ -3,7 +3,7 @@
 import { listen, path } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { select, sentence, state } from "../parts.js";
+import { errorState, select, state } from "../parts.js";
 import { RecordList, contains } from "../records/list.js";
 import { RecordPage } from "../records/page.js";
 import { Resender } from "../records/resend.js";
@@ -39,18 +39,13 @@ export class RecordsPart {
   }
 
   close() {
-    this.#resender.close();
-    this.#stop();
-  }
-
-  #stop() {
     this.#page?.stop();
     this.#source?.close();
     clearTimeout(this.#timer);
     this.#timer = null;
   }
 
-  /** Read the newest records again, after one was written. */
+  /** Read the records again, after some were written or deleted. */
   showNewest() {
     if (!this.#source) this.#read();
   }
@@ -67,10 +62,9 @@ export class RecordsPart {
     return [
       this.#controls(partitions),
       h("div", { role: "status", class: "states" },
-        error && state("error", sentence(error)),
+        error && !this.#app.error && errorState(error),
         silent.length > 0 && state("warning", t("partitionsNotRead", silent)),
-        this.#skipped > 0 && state("warning", t("skipped", this.#skipped)),
-        this.#resender.status()),
+        this.#skipped > 0 && state("warning", t("skipped", this.#skipped))),
       page ? this.#pager(rows) : h("p", { class: "quiet" }, t("tailing")),
       this.#list.render(rows, Boolean(page?.isReading)),
       whyEmpty && h("p", { class: "quiet" }, t(whyEmpty)),
@@ -165,12 +159,13 @@ export class RecordsPart {
     const { position, partition, offset, time } = this.#form;
     if (position === "offset" && offset !== "") return { partition: partition || 0, offset };
     if (position === "time" && time) return { timestamp: time };
-    if (position === "beginning") return { timestamp: 0 };
+    // The server starts the other partitions at their first record too. A time would skip records without one.
+    if (position === "beginning") return { from: "0:0" };
     return {};
   }
 
   #follow(isWanted) {
-    this.#stop();
+    this.close();
     [this.#page, this.#source, this.#tail, this.#skipped, this.#error] = [null, null, [], 0, null];
     if (!isWanted) {
       this.#read();
@@ -184,7 +179,7 @@ export class RecordsPart {
         position = next;
         this.#tail = [...messages.reverse(), ...this.#tail].slice(0, MAX_TAIL_ROWS);
         this.#skipped += skipped;
-        this.#error = problem ?? this.#error;
+        if (problem) this.#error = new Error(problem);
         this.#timer ??= setTimeout(() => {
           this.#timer = null;
           this.#app.redraw();

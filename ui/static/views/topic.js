@@ -1,9 +1,12 @@
 // One topic: records, partitions, groups and configs.
 
+import { actionButton } from "../actions.js";
 import { path, poll, send } from "../api.js";
 import { h } from "../dom.js";
 import { number, size, t, time } from "../language.js";
-import { Table, ask, confirm, numberColumn, report, state, wrappable } from "../parts.js";
+import { Table, loading, numberColumn, state, wrappable } from "../parts.js";
+import { deletedRecords } from "../records/deleted.js";
+import { recordForm } from "../records/write.js";
 import { configTable } from "./configs.js";
 import { groupTable } from "./groups.js";
 import { RecordsPart } from "./records.js";
@@ -22,15 +25,15 @@ export class TopicView {
   #groups;
   #groupRows = null;
 
-  constructor(app, [name, part = PARTS[0]]) {
+  constructor(app, [name, part]) {
     this.#app = app;
     this.#name = name;
-    this.#part = part;
+    this.#part = PARTS.includes(part) ? part : PARTS[0];
     this.title = name;
     this.#partitions = partitionTable(name, app);
     this.#configs = configTable("topic", name, app);
     this.#groups = groupTable(app);
-    if (part === "records") this.#records = new RecordsPart(name, app);
+    if (this.#part === "records") this.#records = new RecordsPart(name, app);
   }
 
   async load() {
@@ -54,17 +57,20 @@ export class TopicView {
       h("p", { class: "path" }, h("a", { href: "#/topics" }, t("topics"))),
       h("div", { class: "title" },
         h("h1", null, wrappable(this.#name)),
-        h("div", { class: "buttons" },
+        topic && h("div", { class: "buttons" },
           h("a", { class: "button", href: path`#/live/${this.#name}/0` }, t("watch")),
-          mayChange && h("button", { onclick: () => this.#produce() }, t("writeRecord")),
-          mayChange && h("button", { onclick: () => this.#delete() }, t("delete")))),
-      h("nav", { class: "tabs", "aria-label": this.#name }, PARTS.map((part) => (
+          mayChange && [
+            actionButton(t("writeRecord"), () => recordForm(this.#name, () => this.#records?.showNewest())),
+            actionButton(t("emptyTopic"), () => this.#empty()),
+            actionButton(t("delete"), () => this.#delete(topic)),
+          ])),
+      (topic || !this.#app.error) && h("nav", { class: "tabs", "aria-label": this.#name }, PARTS.map((part) => (
         h("a", {
           href: path`#/topics/${this.#name}/${part}`,
           "aria-current": part === this.#part ? "page" : null,
         }, t(part))
       ))),
-      topic ? this.#content(topic) : h("p", { class: "quiet" }, t("loading")),
+      topic ? this.#content(topic) : loading(this.#app),
     ];
   }
 
@@ -75,47 +81,41 @@ export class TopicView {
     if (this.#part === "groups") {
       return [
         h("p", { class: "lead" }, t("topicGroupsLead")),
-        this.#groupRows ? this.#groups(this.#groupRows) : h("p", { class: "quiet" }, t("loading")),
+        this.#groupRows ? this.#groups(this.#groupRows) : loading(this.#app),
       ];
     }
     if (this.#part === "configs") return this.#configs(topic.configs);
     return this.#records.render(topic.partitions);
   }
 
-  async #produce() {
-    const answer = await ask(t("writeRecordTo", this.#name), t("write"), [
-      { name: "key", label: t("key"), hint: t("keyHint") },
-      { name: "value", label: t("value"), isLong: true },
-      {
-        name: "headers",
-        label: t("headers"),
-        hint: t("headersHint"),
-        isLong: true,
-        check: (text) => (linesOf(text).every((line) => line.includes("=")) ? "" : t("headersHint")),
+  /** Delete the records that the question has counted, and no later ones. */
+  async #empty() {
+    const url = path`/api/topics/${this.#name}/delete-records`;
+    const { deletions } = await send("POST", url, { dry_run: true });
+    if (!deletions.length) return { warnings: [t("topicIsEmpty", this.#name)] };
+    return {
+      question: t("emptyQuestion", this.#name),
+      notes: deletedRecords(deletions),
+      action: t("delete"),
+      submit: async () => {
+        await send("POST", url, { deletions });
+        this.#records?.showNewest();
+        return { done: t("topicEmptied", this.#name, deletions[0].records) };
       },
-    ]);
-    if (!answer) return;
-    const body = {
-      value: { text: answer.value },
-      key: answer.key ? { text: answer.key } : null,
-      headers: linesOf(answer.headers).map((line) => {
-        const [name, ...value] = line.split("=");
-        return [name, { text: value.join("=") }];
-      }),
     };
-    if (!await report(send("POST", path`/api/topics/${this.#name}/messages`, body))) return;
-    this.#records?.showNewest();
-    this.#app.reload();
   }
 
-  async #delete() {
-    if (!await confirm(t("deleteQuestion", this.#name), t("delete"))) return;
-    if (await report(send("DELETE", path`/api/topics/${this.#name}`))) location.hash = "#/topics";
+  #delete({ topic_id: id, delay_topic: delayTopic }) {
+    return {
+      question: t("deleteQuestion", this.#name),
+      notes: [delayTopic && t("deletesDelayed", delayTopic)],
+      action: t("delete"),
+      submit: async () => {
+        await send("DELETE", path`/api/topics/${this.#name}`, { topic_id: id });
+        return { done: t("topicDeleted", this.#name), goTo: "#/topics" };
+      },
+    };
   }
-}
-
-function linesOf(text) {
-  return text.split(/\r?\n/).filter((line) => line.trim());
 }
 
 function partitionTable(name, app) {

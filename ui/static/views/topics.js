@@ -1,9 +1,11 @@
 // All topics.
 
+import { actionButton } from "../actions.js";
 import { path, poll, send } from "../api.js";
+import { required, wholeNumber } from "../dialog.js";
 import { h } from "../dom.js";
 import { size, t } from "../language.js";
-import { Table, ask, checkbox, nameLink, numberColumn, report, state } from "../parts.js";
+import { Table, checkbox, loading, nameLink, numberColumn, state } from "../parts.js";
 
 /** The list of topics, without internal ones unless the reader wants them. */
 export class TopicsView {
@@ -44,9 +46,8 @@ export class TopicsView {
     return [
       h("div", { class: "title" },
         h("h1", null, t("topics")),
-        this.#app.cluster?.can_write
-          && h("button", { class: "main", onclick: () => this.#create() }, t("createTopic"))),
-      !rows && h("p", { class: "quiet" }, t("loading")),
+        this.#app.cluster?.can_write && actionButton(t("createTopic"), () => this.#create(), { class: "main" })),
+      !rows && loading(this.#app),
       rows && h("div", { class: "names" }, this.#table.render(rows, (row) => row.name)),
       this.#rows?.some((row) => row.is_internal) && checkbox(t("internalTopics"), (isChecked) => {
         this.#withInternal = isChecked;
@@ -55,19 +56,20 @@ export class TopicsView {
     ];
   }
 
-  async #create() {
-    const nodes = this.#app.cluster.nodes.length;
-    const answer = await ask(t("createTopic"), t("create"), [
-      { name: "name", label: t("name"), isRequired: true },
-      { name: "partitions", label: t("partitions"), value: 3 },
-      { name: "replicas", label: t("replicas"), value: Math.min(nodes, 3), hint: t("replicasHint") },
-    ]);
-    if (!answer) return;
-    const topic = {
-      name: answer.name,
-      partitions: Number(answer.partitions),
-      replication_factor: Number(answer.replicas),
+  #create() {
+    const nodes = Math.max(this.#app.cluster.nodes.length, 1);
+    return {
+      question: t("createTopic"),
+      action: t("create"),
+      fields: [
+        { name: "name", label: t("name"), parse: required },
+        { name: "partitions", label: t("partitions"), value: 3, parse: wholeNumber(1) },
+        { name: "replication_factor", label: t("replicas"), value: Math.min(nodes, 3), hint: t("replicasHint"), parse: wholeNumber(1, nodes) },
+      ],
+      submit: async (topic) => {
+        await send("POST", "/api/topics", topic);
+        return { done: t("topicCreated", topic.name, topic.partitions), goTo: path`#/topics/${topic.name}` };
+      },
     };
-    if (await report(send("POST", "/api/topics", topic))) location.hash = path`#/topics/${answer.name}`;
   }
 }

@@ -8,6 +8,7 @@ import { flowScene } from "./flow.js";
 import { canRun, fitIntoPage } from "./frame.js";
 import { partitionScenes } from "./partition.js";
 import texts from "./texts.js";
+import { messages } from "./ui/actions.js";
 import { send, server } from "./ui/api.js";
 import { App } from "./ui/app.js";
 import { h, render } from "./ui/dom.js";
@@ -68,7 +69,7 @@ function chapterUrl(chapter, language) {
 
 function redraw() {
   const content = failure === null && app?.cluster && app.view.render();
-  render(main, content ? h("div", { key: "running" }, content) : poster());
+  render(main, content ? h("div", { key: "running" }, messages(), content) : poster());
 }
 
 function poster() {
