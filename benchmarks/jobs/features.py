@@ -127,15 +127,13 @@ def fill_queues(_: Connection, servers: str, count: int) -> None:
 
 def work(_: Connection, servers: str, count: int) -> None:
     """Run the jobs of `enqueue` in threads."""
-    mail, waiting = Queue(QUEUE, bootstrap_servers=servers), set(range(count))
-
-    @mail.task(name=f"{__name__}._confirm")
-    def confirm(order_id: int, to: str) -> None:
-        waiting.discard(order_id)
+    mail = Queue(QUEUE, bootstrap_servers=servers)
+    mail.task(_confirm)
 
     async def until_done() -> None:
         async with QueueWorker(mail) as worker:
-            await worker.run(until=lambda _: not waiting)
+            await worker.run(until=lambda counts: counts.done >= count or counts.retried > 0)
+            assert worker.statistics.done == count, "a job has failed"
 
     asyncio.run(until_done())
 

@@ -14,7 +14,7 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 from http.client import HTTPConnection
 from typing import Any, Final, NamedTuple
-from urllib.parse import urlsplit
+from urllib.parse import urlencode, urlsplit
 
 from ..cluster import Cluster
 from ..jobs import features as programs
@@ -106,7 +106,7 @@ def _search(scene: Scene) -> None:
     with _server(scene, "ui") as request:
         page = request(path)
         while page["unread"]:
-            page = request(f"{path}&{page['previous']}")
+            page = request(f"{path}&{urlencode(page['previous'])}")
 
 
 def _register(scene: Scene) -> None:
