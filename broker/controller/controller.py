@@ -33,6 +33,7 @@ from ...protocol.records import Record as LogRecord
 from ...transport.connection import SOFTWARE_VERSION
 from ...transport.timeouts import wait_in_steps
 from ..log import checkpoints
+from ..log.damage import describe_holes
 from ..log.files import CorruptLog, Files, OutOfDescriptors, StorageError
 from ..log.log import Log
 from ..log.recovery import Confirmed
@@ -212,7 +213,7 @@ class Controller:
     @property
     def damage(self) -> str | None:
         """Return what is wrong with the metadata log, until it is repaired."""
-        return self._log.log.describe_damage() if self._log.log.damage else None
+        return describe_holes(self._log.log) if self._log.log.damage else None
 
     async def repair_before_start(self, *, is_end_saved: bool) -> None:
         """Fill the holes of a log that `is_damaged`; see `MetadataRepair.repair_unloaded`."""

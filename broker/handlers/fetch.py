@@ -49,6 +49,7 @@ from ...protocol.errors import ErrorCode
 from ...protocol.primitives import NO_EPOCH
 from ..log.log import OffsetOutOfRange
 from ..log.segment import FileSlice
+from ..log.transaction_indexes import check_aborted
 from ..metadata.image import TopicImage
 from ..replica import leading, purgatory
 from ..replica.fetch_sessions import (
@@ -480,7 +481,7 @@ class PartitionReader:
         offset, up_to = wanted.asked.fetch_offset, self._end(partition)
         aborted, stop = partition.log.aborted, up_to
         if self._reads_committed:
-            partition.log.check_aborted()
+            check_aborted(partition.log)
         if self._reads_committed and len(aborted) > self._left_aborted > 0:
             stop = min(up_to, aborted.end_after(offset, self._left_aborted) or up_to)
         records = partition.read(offset, max_bytes, at_least_one, stop, verify)

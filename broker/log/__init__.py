@@ -3,11 +3,14 @@
 log                 appends, reads, flushes (see `--flush`), truncates and deletes records
 topic_partition     the name of a partition, and so of its log
 segment             one .log file with its indexes
+warm_segments       which closed segments stay open
 index               from an offset or a timestamp to a position, in Kafka's formats
 blocks              checksums with which a read verifies many small batches at once
 aborted             the aborted transactions, with Kafka's transaction index
+transaction_indexes rebuilds that index after a loss
 scan                reads a .log file batch by batch, with or without checks
 holes               finds the offsets that a damaged file has lost
+damage              describes the holes of an open log, and holds back its truncation
 time_lookup         finds a record by its timestamp
 verification        checks the segments of an open log, step by step
 

@@ -35,6 +35,7 @@ from ...protocol.primitives import NO_EPOCH, Buffer, ProtocolError
 from ...protocol.records import Record as LogRecord
 from ...protocol.records import build_batch, iterate
 from ...protocol.topic_names import METADATA_TOPIC
+from ..log.damage import check_truncation
 from ..log.files import CorruptLog, Files, StorageError
 from ..log.log import Log, LogOptions
 from ..log.offset_checkpoints import directory_name
@@ -235,7 +236,7 @@ class MetadataLog:
     async def truncate(self, offset: int) -> None:
         """Delete the records from `offset` on, durably; StorageError if damage prevents it."""
         try:
-            self.log.check_truncation(offset)
+            check_truncation(self.log, offset)
         except CorruptLog as damage:
             raise StorageError(str(damage)) from damage
         with self.log.indivisible():

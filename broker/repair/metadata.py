@@ -13,6 +13,7 @@ from copy import copy
 from functools import partial
 
 from ...protocol.control import Batches, ReadBatches
+from ..log.damage import describe_holes
 from ..log.files import CorruptLog, StorageError, StorageFailed
 from ..log.steps import run_through
 from ..log.unloaded import UnloadedLog
@@ -157,5 +158,5 @@ class MetadataRepair:
         damaged = self._metadata.log
         if self._patience.must_warn(self._loop.time()):
             message = "the metadata log waits for its repair: %s, and %s; %s"
-            log.error(message, damaged.describe_damage(), obstacle, REMEDY)
+            log.error(message, describe_holes(damaged), obstacle, REMEDY)
         await asyncio.sleep(self._patience.next_pause_s())

@@ -22,6 +22,7 @@ from ..log.recovery import UNFINISHED_SWAP, abandon_swap
 from ..log.salvage import padding
 from ..log.scan import ANY_GAPS, Expectations, Gaps, scan
 from ..log.segment import CLEANED_ENDING, INDEX_SUFFIXES, Batch, Segment, add_to_fingerprint
+from ..log.transaction_indexes import forget_aborted
 from .damaged_log import DamagedLog, LogChanged
 
 FLUSH_BYTES = 4 << 20
@@ -169,7 +170,7 @@ class Rewriting:
             for files in steps:
                 if self._is_swapped and is_unindexed:
                     log.aborted.has_files = True
-                    log.forget_aborted()
+                    forget_aborted(log)
                 await damaged.flush(files)
         if not self._is_swapped:
             raise LogChanged

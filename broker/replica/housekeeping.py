@@ -235,7 +235,7 @@ class Housekeeping:
             partition.log.delete_oldest()
             has_expired = first.base_offset in expired.get(partition, ())
             _log_deletion(partition, first, size_bytes, has_expired)
-        partition.log.rest_unread()
+        partition.log.warm.rest_unread()
 
     async def _warn_of_future(self, partition: Partition) -> None:
         """Log a warning if wrong timestamps keep retention from deleting."""

@@ -5,6 +5,7 @@ from os.path import basename
 
 from ...hosting.shell_command import shell_command
 from ...protocol.control import StorageReport
+from ..log.damage import describe_holes
 from ..log.log import Log
 from .manager import ReplicaManager
 from .store import PartitionStore
@@ -26,7 +27,7 @@ def describe_damage(log: Log, obstacle: str = "the node has not repaired that ye
     `obstacle` says why the damage is not repaired yet.
     """
     return (
-        f"partition {basename(log.directory)} is damaged: {log.describe_damage()}, and {obstacle}. "
+        f"partition {basename(log.directory)} is damaged: {describe_holes(log)}, and {obstacle}. "
         "Start all other replicas, and reassign the partition if one cannot return. "
         "To give up records that none of them has, stop the node and see "
         f"`{shell_command('minikafka log repair --skip --dry-run', log.directory)}`"

@@ -19,6 +19,7 @@ from ..log.files import CorruptLog, Files, OutOfDescriptors, StorageError, Stora
 from ..log.log import Log
 from ..log.scan import MAX_OFFSET
 from ..log.steps import LogSteps, Pace
+from ..log.transaction_indexes import forget_aborted, index_aborted
 from ..runtime.process import WallClock
 from .producers import WINDOW, Producer, Producers, SentBatch, TransactionState
 
@@ -108,7 +109,7 @@ class Replay:
         """
         while not self.advance():
             yield self.offset
-        self._log.index_aborted(self.aborted)
+        index_aborted(self._log, self.aborted)
         return self.producers
 
 
@@ -147,7 +148,7 @@ class Snapshots:
             for producer_id, producer in saved.items()
             if all(batch.last_offset < start_offset for batch in producer.batches)
         }
-        opened.forget_aborted()
+        forget_aborted(opened)
         replay = Replay(opened, start_offset, deleted, high_watermark, self._clock.now_ms())
         producers = yield from replay.finish()
         active, pace = set(saved), Pace()

@@ -14,6 +14,7 @@ from ..log.log import Log
 from ..log.scan import walk
 from ..log.segment import FileSlice
 from ..log.time_lookup import Walk
+from ..log.transaction_indexes import check_aborted
 from ..replica.partition import Partition
 from .window import Offer
 
@@ -34,7 +35,7 @@ def find(log: Log, offer: Offer, part: FileSlice, *, reads_committed: bool) -> F
     """
     offset, gaps = offer.first_offset, list[tuple[int, int]]()
     if reads_committed:
-        log.check_aborted()
+        check_aborted(log)
     aborted = log.aborted.between(offset, offer.end_offset) if reads_committed else []
     start = end = -1
     used_bytes = 0

@@ -216,7 +216,7 @@ async def test_a_search_without_the_indexes_runs_in_steps(
     await node.produce("long", batch_of(timestamps=(1,)))
     log = node.partition("long").log
     log.log_start_offset = 1
-    monkeypatch.setattr(type(log), "_look_up", steps := Mock(wraps=log._look_up))
+    monkeypatch.setattr(type(log), "look_up", steps := Mock(wraps=log.look_up))
     wanted = [ListOffsetsRequestPartition(partition_index=0, timestamp=timestamp)]
     topics = [ListOffsetsRequestTopic(name="long", partitions=wanted)]
     (found,) = (await node.call(ListOffsetsRequest(topics=topics))).topics[0].partitions

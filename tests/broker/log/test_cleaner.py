@@ -487,7 +487,7 @@ def test_a_full_disk_changes_nothing(log, directory):
             return opened
 
     before = bases(log)
-    log._files = FullFiles()
+    log.files = FullFiles()
     with pytest.raises(DiskFull):
         compact(Files(), round_of(log))
     assert bases(log) == before

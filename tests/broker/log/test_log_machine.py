@@ -190,7 +190,7 @@ class CompactedLogMachine(RuleBasedStateMachine):
         assert log.size_bytes == len(data)
         bases = [segment.base_offset for segment in log.segments]
         assert bases == sorted(set(bases))
-        assert len(log._warm) <= 4
+        assert sum(each in log.warm for each in log.segments) <= 4
         active = log.segments[-1]
         made_anew = Indexes(active.base_offset, OPTIONS.index_interval_bytes)
         for position, header in scan(active.file, active.base_offset, -1):

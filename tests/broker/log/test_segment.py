@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from minikafka.broker.log.files import DiskFull, File, Files
-from minikafka.broker.log.log import MAX_WARM_SEGMENTS, Log, LogOptions, OffsetOutOfRange
+from minikafka.broker.log.log import Log, LogOptions, OffsetOutOfRange
 from minikafka.broker.log.segment import MAX_CURSORS
+from minikafka.broker.log.warm_segments import MAX_WARM_SEGMENTS
 
 from .appending import SMALL, append, bases
 

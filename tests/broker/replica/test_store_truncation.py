@@ -10,6 +10,7 @@ import pytest
 
 from minikafka.broker.log.checkpoints import LEADER_EPOCHS, decode_leader_epochs
 from minikafka.broker.log.files import CorruptLog, StorageFailed
+from minikafka.broker.log.transaction_indexes import forget_aborted
 from minikafka.broker.replica import following
 from minikafka.broker.replica.partition import Partition
 
@@ -121,7 +122,7 @@ def test_a_preparation_begins_again_if_the_aborted_transactions_are_lost(tmp_pat
     partition = follower(tmp_path)
     fetched(partition, b"".join(BATCHES), high_watermark=0)
     prepare(partition, 34)
-    partition.log.forget_aborted()
+    forget_aborted(partition.log)
     prepare(partition, 34)
     following.truncate_to(partition, 34)
     check_transactions(partition)
