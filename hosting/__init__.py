@@ -10,6 +10,7 @@ durations     how long repeated operations took
 exposition    Prometheus' text format
 layout        the voters and directories of a cluster on one machine
 log_format    log lines as text or as JSON
+log_limit     keeps a repeated problem from filling the log
 printable     escapes control characters in names that clients chose, and shortens texts
 shell_command builds the commands that messages suggest
 interpreter   the variables with which a child process finds the same Python and packages

@@ -17,6 +17,7 @@ import logging
 from collections.abc import Callable
 from typing import NamedTuple
 
+from ...hosting.log_limit import LogLimit
 from ..controller.clocks import MAX_SKEW_MS, UNKNOWN_TIME, is_near
 from ..runtime.process import WallClock
 
@@ -52,7 +53,8 @@ class ClusterClock(WallClock):
         self._is_corrected = False
         self._began_s = system.steady_s()
         self._first_response_s: float | None = None
-        self._warned_s: float | None = None
+        self._warnings: LogLimit | None = None
+        """None until the first warning about a problem."""
 
     def now_ms(self) -> int:
         """Return the time for timestamps, in milliseconds since 1970."""
@@ -93,14 +95,14 @@ class ClusterClock(WallClock):
         if self._first_response_s is None:
             self._first_response_s = now_s
         if self.is_trusted():
-            if self._warned_s is not None:
+            if self._warnings is not None:
                 log.info("the clock of this node agrees with the cluster again")
-            self._warned_s = None
+            self._warnings = None
             return
-        has_warned = self._warned_s is not None and now_s < self._warned_s + WARNING_INTERVAL_S
-        is_early = self._agreed is None and now_s < self._first_response_s + MAX_SILENCE_S
-        if not (is_early or has_warned):
-            self._warned_s = now_s
+        if self._agreed is None and now_s < self._first_response_s + MAX_SILENCE_S:
+            return
+        self._warnings = self._warnings or LogLimit(WARNING_INTERVAL_S)
+        if self._warnings.admit(now_s):
             log.warning(
                 "%s, so this node deletes nothing by age and compacts no logs; synchronize the "
                 "clocks of all nodes",

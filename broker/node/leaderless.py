@@ -12,6 +12,7 @@ from contextlib import suppress
 from itertools import pairwise
 from typing import NamedTuple
 
+from ...hosting.log_limit import LogLimit
 from ...protocol.batch import BatchHeader
 from ...protocol.control import UNKNOWN_CRC, EpochEnd, EpochStart, LogDetails, LogEnd, ReportLogEnds
 from ...protocol.primitives import NO_EPOCH
@@ -71,17 +72,16 @@ class LeaderlessPartitions:
     async def run(self) -> None:
         """Report and log until the task is cancelled."""
         loop = asyncio.get_running_loop()
-        warning_s: float | None = None
+        warnings: LogLimit | None = None
         has_waited = False
         while True:
             self._has_changed.clear()
             waiting = self._find_waiting()
             if not waiting:
-                warning_s = None
-            elif warning_s is None:
-                warning_s = loop.time() + FIRST_WARNING_S
-            elif warning_s <= loop.time():
-                warning_s = loop.time() + WARNING_INTERVAL_S
+                warnings = None
+            elif warnings is None:
+                warnings = LogLimit(WARNING_INTERVAL_S, loop.time() + FIRST_WARNING_S)
+            elif warnings.admit(loop.time()):
                 _log_wait(self._controller.image, waiting)
             await self._report(waiting, has_waited)
             with suppress(TimeoutError):

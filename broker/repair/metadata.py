@@ -156,7 +156,7 @@ class MetadataRepair:
 
     async def _wait(self, obstacle: str) -> None:
         damaged = self._metadata.log
-        if self._patience.must_warn(self._loop.time()):
+        if self._patience.warnings.admit(self._loop.time()):
             message = "the metadata log waits for its repair: %s, and %s; %s"
             log.error(message, describe_holes(damaged), obstacle, REMEDY)
         await asyncio.sleep(self._patience.next_pause_s())

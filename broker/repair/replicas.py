@@ -153,7 +153,7 @@ class ReplicaRepairs:
                 raise
             except StorageError as error:
                 obstacle = str(error)
-            if obstacle and patience.must_warn(self._loop.time()):
+            if obstacle and patience.warnings.admit(self._loop.time()):
                 log.error("%s", describe_damage(replica.log, obstacle))
             is_due = bool(obstacle) and self._loop.time() >= hand_over_s
             if unloaded := self._replicas.unloaded.get(name):
@@ -358,7 +358,7 @@ class ReplicaRepairs:
                 awaited = sorted(silent - self._given_up_replicas(partition))
                 if claimed and awaited and not has_witness(first_offset, answers):
                     self._let_lead(partition)
-                    if patience.must_warn(self._loop.time()):
+                    if patience.warnings.admit(self._loop.time()):
                         log.error(_UNCONFIRMED, partition, claimed, ", ".join(map(str, awaited)))
                 else:
                     answers = [each for each in answers if each]

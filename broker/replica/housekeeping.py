@@ -29,6 +29,7 @@ from functools import cached_property, partial
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
+from ...hosting.log_limit import LogLimit
 from ...protocol.errors import ErrorCode
 from ..config.broker import BrokerConfig
 from ..log.files import CorruptLog, DiskFull, Files, StorageError, StorageFailed
@@ -85,8 +86,7 @@ class Housekeeping:
         self._clock = clock
         self._compactor: Compactor | None = None
         self._tasks: list[asyncio.Task[None]] = []
-        self._next_warning_s = 0.0
-        """When to warn about timestamps in the future again, by `WallClock.steady_s`."""
+        self._future_warnings = LogLimit(WARNING_INTERVAL_S)
         self.verify_node: Callable[[], Generator[int]] | None = None
         """A generator function that checks the node's files outside the partitions for damage. The
         background scan runs it step by step; each step yields the number of bytes that it has
@@ -134,7 +134,7 @@ class Housekeeping:
             await self._for_each(partitions, partial(self._apply_retention, expired))
             await self._save_starts(partitions)  # One write instead of one for each partition.
             await self._for_each(partitions, partial(self._delete_below_start, expired))
-            if self._clock.wall.steady_s() >= self._next_warning_s:
+            if self._future_warnings.is_due(self._clock.wall.steady_s()):
                 await self._for_each(partitions, self._warn_of_future)
         except StorageFailed as error:
             self._replicas.on_failure(error)
@@ -241,7 +241,7 @@ class Housekeeping:
         """Log a warning if wrong timestamps keep retention from deleting."""
         if not has_first_segment_from_future(partition, self._clock.wall.now_ms()):
             return
-        self._next_warning_s = self._clock.wall.steady_s() + WARNING_INTERVAL_S
+        self._future_warnings.admit(self._clock.wall.steady_s())  # All of one check are logged.
         log.warning(
             "%s: retention.ms cannot delete the records from offset %d on, because some have "
             "timestamps in the future: a clock was wrong. Set retention.bytes for the topic, or "

@@ -7,8 +7,9 @@ they retry several times a second, which must not fill the log.
 import logging
 from collections.abc import Callable, Hashable
 
+from ...hosting.log_limit import LogLimit
+
 INTERVAL_S = 10.0
-MAX_KINDS = 1000
 
 
 class RefusalLog:
@@ -16,7 +17,7 @@ class RefusalLog:
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
-        self._kinds: dict[Hashable, tuple[float, int]] = {}  # (time of the line, repetitions)
+        self._limit = LogLimit(INTERVAL_S)
 
     def warn(
         self,
@@ -27,18 +28,8 @@ class RefusalLog:
         level: int = logging.WARNING,
     ) -> None:
         """Log a refusal, unless one of the same kind was logged less than INTERVAL_S ago."""
-        now_s = self._now()
-        logged_s, repeated = self._kinds.get(kind, (now_s - INTERVAL_S, 0))
-        if now_s - logged_s < INTERVAL_S:
-            self._kinds[kind] = logged_s, repeated + 1
+        if not (count := self._limit.admit(self._now(), kind)):
             return
-        self._kinds.pop(kind, None)
-        if len(self._kinds) == MAX_KINDS:
-            del self._kinds[next(iter(self._kinds))]
-        self._kinds[kind] = now_s, 0
-        if repeated:
-            message, values = (
-                f"{message} (repeated %d times since the last line)",
-                (*values, repeated),
-            )
+        if count > 1:
+            message += f" (repeated {count - 1} times since the last line)"
         log.log(level, message, *values, stacklevel=2)

@@ -7,9 +7,10 @@ A group gets one line of level "info" for each cause within INTERVAL_S. The othe
 import logging
 from collections.abc import Callable, Hashable
 
+from ...hosting.log_limit import LogLimit
 from ..config.options import shown
 from ..runtime.events import DECIDED_BY
-from ..runtime.refusal_log import INTERVAL_S, MAX_KINDS
+from ..runtime.refusal_log import INTERVAL_S
 from .sessions import ShareSessions
 from .window import Cause, Returned, Window
 
@@ -39,7 +40,7 @@ class ShareEvents:
     def __init__(self, now: Callable[[], float], sessions: ShareSessions) -> None:
         self._now = now
         self._sessions = sessions
-        self._logged_s: dict[Hashable, float] = {}
+        self._limit = LogLimit(INTERVAL_S)
 
     def returned(self, group_id: str, partition: object, returned: list[Returned]) -> None:
         """Log why records come back or are given up."""
@@ -72,10 +73,4 @@ class ShareEvents:
         log.log(level, _LOADED, shown(group_id), partition, offset, leader_epoch)
 
     def _level(self, kind: Hashable) -> int:
-        now_s, logged_s = self._now(), self._logged_s.get(kind)
-        if logged_s is not None and now_s - logged_s < INTERVAL_S:
-            return logging.DEBUG
-        if len(self._logged_s) == MAX_KINDS:
-            self._logged_s.clear()
-        self._logged_s[kind] = now_s
-        return logging.INFO
+        return logging.INFO if self._limit.admit(self._now(), kind) else logging.DEBUG

@@ -3,6 +3,7 @@
 import logging
 from typing import Final
 
+from ...hosting.log_limit import LogLimit
 from ...protocol.topic_partition import TopicPartition
 
 log = logging.getLogger("minikafka.client.worker")
@@ -15,12 +16,11 @@ class StallLog:
 
     def __init__(self) -> None:
         """Create a rate-limited log of stalled partitions; the first warning is not delayed."""
-        self._quiet_until_s = 0.0
+        self._limit = LogLimit(LOG_EVERY_S)
 
     def note(self, name: TopicPartition, count: int, limit: str, now_s: float) -> None:
         """Warn that `count` records wait for a retry, and the setting `limit` admits no others."""
-        if now_s >= self._quiet_until_s:
-            self._quiet_until_s = now_s + LOG_EVERY_S
+        if self._limit.admit(now_s):
             log.warning(
                 "%s-%d is stalled: %d records wait for a retry, and %s admits no more; for a long "
                 "wait, send a delayed job instead",
@@ -33,8 +33,7 @@ class StallLog:
         `window` names the config that limits how far deliveries may run ahead of the oldest
         unfinished record.
         """
-        if now_s >= self._quiet_until_s:
-            self._quiet_until_s = now_s + LOG_EVERY_S
+        if self._limit.admit(now_s):
             log.warning(
                 "%s stalls its partition: the window behind it is full (%s); give long jobs a "
                 "queue or topic of their own",

@@ -10,6 +10,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple
 
+from ...hosting.log_limit import LogLimit
 from ...protocol.errors import ErrorCode, KafkaError
 from ..administration.remedy import Remedy, how_to_allow
 from ..network.retry_warnings import GRACE_MS, is_unavailability
@@ -34,11 +35,10 @@ class SideTask(NamedTuple):
 
 
 class _Failure(NamedTuple):
-    kind: type[BaseException]
     since_s: float
     backoff_s: float
     retry_at_s: float
-    log_at_s: float
+    log_limit: LogLimit
     was_logged: bool = False
 
 
@@ -77,24 +77,22 @@ class Supervisor:
         self._count()
         now_s, last = _now_s(), self._failures.get(task)
         if last is None or now_s > last.retry_at_s + 2 * MAX_BACKOFF_S:
-            last = _Failure(type(error), now_s, FIRST_BACKOFF_S / 2, now_s, now_s)
+            last = _Failure(now_s, FIRST_BACKOFF_S / 2, now_s, LogLimit(LOG_AGAIN_S))
         is_outage = isinstance(error, KafkaError) and error.retriable
         backoff_s = min(2 * last.backoff_s, OUTAGE_BACKOFF_S if is_outage else MAX_BACKOFF_S)
+        self._failures[task] = last = last._replace(
+            backoff_s=backoff_s, retry_at_s=now_s + backoff_s
+        )
         if self._may_be_outage(error, now_s - last.since_s):
-            self._failures[task] = last._replace(backoff_s=backoff_s, retry_at_s=now_s + backoff_s)
             return
-        is_logged = type(error) is not last.kind or now_s >= last.log_at_s
-        if is_logged:
+        if last.log_limit.admit(now_s, type(error)):
+            self._failures[task] = last._replace(was_logged=True)
             log.log(
                 logging.WARNING if is_outage else logging.ERROR,
                 "the worker cannot %s, and keeps trying: %s%s",
                 *(task.action, describe(error), how_to_allow(error, self.remedy())),
                 exc_info=None if isinstance(error, KafkaError) else error,
             )
-        log_at_s = now_s + LOG_AGAIN_S if is_logged else last.log_at_s
-        self._failures[task] = _Failure(
-            type(error), last.since_s, backoff_s, now_s + backoff_s, log_at_s, True
-        )
 
     def _may_be_outage(self, error: Exception, failing_s: float) -> bool:
         """Return whether an error is left to the clients, which report an outage if it lasts."""

@@ -8,6 +8,7 @@ from ...client.network.retry_log import is_cluster_lost
 from ...client.network.retry_warnings import is_unavailability
 from ...client.work.failure_report import describe
 from ...client.work.real_time import monotonic_s
+from ...hosting.log_limit import LogLimit
 from ..cluster import QueueCluster
 from .database import Database
 
@@ -26,7 +27,7 @@ class Reports:
         self._subject = subject
         self._database = database
         self._cluster = cluster
-        self._log_at_s: dict[tuple[str, type], float] = {}
+        self._limit = LogLimit(LOG_AGAIN_S)
 
     def __call__(self, result: str, cause: Exception | str, level: int = logging.WARNING) -> None:
         """Log a problem: `result` says what follows from it, and `cause` why it happened.
@@ -36,11 +37,8 @@ class Reports:
         """
         if is_unavailability(cause) and self._is_cluster_lost():
             return
-        kind, now_s = (result, type(cause)), monotonic_s()
-        if now_s < self._log_at_s.get(kind, 0.0):
+        if not self._limit.admit(monotonic_s(), (result, type(cause))):
             return
-        recent = {each: at_s for each, at_s in self._log_at_s.items() if at_s > now_s}
-        self._log_at_s = recent | {kind: now_s + LOG_AGAIN_S}
         if isinstance(cause, Exception):
             remedy = self._database.remedy_for(cause)
             level = logging.ERROR if remedy else level

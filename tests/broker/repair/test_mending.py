@@ -305,7 +305,7 @@ def test_a_response_ends_at_its_first_invalid_batch(wrong):
 def test_attempts_and_warnings_become_rarer():
     patience = Patience(100)
     assert [patience.next_pause_s() for _ in range(8)] == [0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 2, 2]
-    assert [*filter(patience.must_warn, range(100, 230))] == [103, 163, 223]
+    assert [*filter(patience.warnings.admit, range(100, 230))] == [103, 163, 223]
 
 
 async def test_reading_our_own_batches_passes_offsets_that_no_segment_has():

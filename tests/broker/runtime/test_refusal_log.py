@@ -4,7 +4,8 @@ import logging
 
 import pytest
 
-from minikafka.broker.runtime.refusal_log import INTERVAL_S, MAX_KINDS, RefusalLog
+from minikafka.broker.runtime.refusal_log import INTERVAL_S, RefusalLog
+from minikafka.hosting.log_limit import MAX_KINDS
 
 log = logging.getLogger("minikafka.test")
 
