@@ -1,5 +1,7 @@
 """The class that the setting TASKS names."""
 
+# pyright: reportPrivateUsage=false
+
 from collections import ChainMap
 from dataclasses import dataclass
 from datetime import timedelta
@@ -84,12 +86,12 @@ class KafkaBackend(BaseTaskBackend):
         if known is None or known[0] != options:
             try:
                 queue = DjangoQueue(name, self, **options)
-                queue.on_dead_hooks = hooks_of(self.alias, name)
-                queue.outbox_service = self.outbox_service(options.get("database"))
+                queue._on_dead_hooks = hooks_of(self.alias, name)
+                queue._outbox_service = self.outbox_service(options.get("database"))
             except (TypeError, ValueError) as error:
                 raise ImproperlyConfigured(f"{where}: {error}") from None
             if known is not None:  # A test has changed the settings, and imports no module again.
-                queue.schedules = known[1].schedules
+                queue._schedules = known[1]._schedules
             known = _queues[self.alias, name] = options, queue
         return known[1]
 
@@ -101,7 +103,7 @@ class KafkaBackend(BaseTaskBackend):
         if known is None or known[0] != options:
             # Events go where the jobs of a queue without options of its own would go.
             plain = DjangoQueue(base.DEFAULT_TASK_QUEUE_NAME, self, database, **options)
-            service = OutboxService(plain.database, lambda: plain.cluster, plain.may_send)
+            service = OutboxService(plain.database, lambda: plain._cluster, plain.may_send)
             known = _services[self.alias, database] = options, service
         return known[1]
 

@@ -65,7 +65,7 @@ _WAS_POSTPONED: Final = ContextVar("was_postponed", default=False)
 class DjangoQueue(Queue):
     """A queue whose tasks are declared with Django's `@task`, and named by their paths."""
 
-    converts_arguments = False
+    _converts_arguments = False
 
     def __init__(
         self,
@@ -89,7 +89,9 @@ class DjangoQueue(Queue):
         self.imports = list(imports)
         self._backend = backend
         self._send_in_tests = send_in_tests
-        self.relay = self._relay = Relay(name, self.database, self._relay_sender, self.may_send)
+        self._relay = self._own_relay = Relay(
+            name, self.database, self._relay_sender, self.may_send
+        )
 
     def task_for(self, task: "base.Task[..., Any]") -> Task[..., Any]:
         """Return the task that makes the jobs for one of Django; raises ValueError."""
@@ -109,7 +111,7 @@ class DjangoQueue(Queue):
         warn_if_not_imported(task.func.__module__, self.imports)
         row = {"queue": self.name, "envelope": job.envelope, "held_until_us": never_held_us()}
         entry = Entry(self.database.add(row), len(job.envelope))
-        self.database.after_commit(lambda: self._relay.hand_over([entry]))
+        self.database.after_commit(lambda: self._own_relay.hand_over([entry]))
         result = self._result(task, job, attempts=0)
         signals.task_enqueued.send(type(self._backend), task_result=result)
         return result
@@ -126,7 +128,7 @@ class DjangoQueue(Queue):
 
     def call(self, job: Job) -> None:
         """Run a job, with the connections and other state that Django gives to a request."""
-        if (hook := self.on_dead_hooks.get(job.task)) is not None:
+        if (hook := self._on_dead_hooks.get(job.task)) is not None:
             with like_a_request():
                 if is_unfinished(result := hook(*hook_arguments(job))):
                     _finish_async(result, self.limits.timeout_s)
@@ -147,11 +149,11 @@ class DjangoQueue(Queue):
         _WAS_POSTPONED.set(was_postponed(record, current_attempt()))
         return super().handle(record)
 
-    async def ahandle(self, record: ConsumerRecord) -> object:
+    async def _ahandle(self, record: ConsumerRecord) -> object:
         """Run a job with its async code in the running loop, and its queries in a thread."""
         return await sync_to_async(self.handle)(record)
 
-    def living(self) -> AbstractAsyncContextManager[None]:
+    def _living(self) -> AbstractAsyncContextManager[None]:
         """Return the lifespan, in the event loop that Django's tasks share."""
         return in_lifespan(self.lifespan, shared_loop())
 
@@ -163,7 +165,7 @@ class DjangoQueue(Queue):
         """Keep the jobs of tests from real workers, as Django does with their mails."""
         if self._send_in_tests or Overrides.for_all is not None or not _is_testing():
             return True
-        return are_kit_brokers(parse_servers(self.cluster.servers))
+        return are_kit_brokers(parse_servers(self._cluster.servers))
 
     def _may_cancel(self, job_id: str) -> bool:
         instructions.cancel(job_id, 0)  # An invalid id raises its error in tests too.

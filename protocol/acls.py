@@ -97,36 +97,6 @@ class Acl(NamedTuple):
     host: str = WILDCARD
     """The client's IP address, a CIDR range (KIP-1276), or `*`."""
 
-    @staticmethod
-    def from_message(resource: Any, pattern_type: int, entry: Any) -> "Acl":
-        """Return the ACL in the structures of a message; raises ValueError for unknown numbers."""
-        return Acl(
-            entry.principal,
-            AclOperation.from_code(entry.operation),
-            ResourceType.from_code(resource.resource_type),
-            resource.resource_name,
-            PatternType.from_code(pattern_type),
-            AclPermission.from_code(entry.permission_type),
-            entry.host,
-        )
-
-    def resource_fields(self, pattern_field: str = "pattern_type") -> dict[str, Any]:
-        """Return the fields of a message that describe the resources; raises ValueError."""
-        return {
-            "resource_type": ResourceType.code_of(self.resource_type),
-            "resource_name": self.resource_name,
-            pattern_field: PatternType.code_of(self.pattern_type),
-        }
-
-    def entry_fields(self) -> dict[str, Any]:
-        """Return the other fields of a message; raises ValueError."""
-        return {
-            "principal": self.principal,
-            "host": self.host,
-            "operation": AclOperation.code_of(self.operation),
-            "permission_type": AclPermission.code_of(self.permission),
-        }
-
     def applies_to(self, name: str) -> bool:
         """Return whether this ACL applies to the resource of its type that has this name."""
         if self.pattern_type == PatternType.PREFIXED:
@@ -148,31 +118,6 @@ class AclFilter(NamedTuple):
     permission: AclPermission | None = None
     host: str | None = None
 
-    @staticmethod
-    def from_message(message: Any) -> "AclFilter":
-        """Return the filter in DescribeAcls or DeleteAcls; raises ValueError for UNKNOWN."""
-        return AclFilter(
-            message.principal_filter,
-            AclOperation.from_filter_code(message.operation),
-            ResourceType.from_filter_code(message.resource_type_filter),
-            message.resource_name_filter,
-            PatternType.from_filter_code(message.pattern_type_filter),
-            AclPermission.from_filter_code(message.permission_type),
-            message.host_filter,
-        )
-
-    def message_fields(self) -> dict[str, Any]:
-        """Return the fields of this filter in DescribeAcls and DeleteAcls; raises ValueError."""
-        return {
-            "principal_filter": self.principal,
-            "operation": AclOperation.code_of(self.operation),
-            "resource_type_filter": ResourceType.code_of(self.resource_type),
-            "resource_name_filter": self.resource_name,
-            "pattern_type_filter": PatternType.code_of(self.pattern_type),
-            "permission_type": AclPermission.code_of(self.permission),
-            "host_filter": self.host,
-        }
-
     def matches(self, acl: Acl) -> bool:
         """Return whether this filter selects an ACL."""
         if self.pattern_type == PatternType.MATCH:
@@ -180,6 +125,64 @@ class AclFilter(NamedTuple):
                 return False
             acl = acl._replace(resource_name=self.resource_name, pattern_type=self.pattern_type)
         return all(wanted in (None, value) for wanted, value in zip(self, acl, strict=True))
+
+
+def acl_in(resource: Any, pattern_type: int, entry: Any) -> Acl:
+    """Return the ACL in the structures of a message; raises ValueError for unknown numbers."""
+    return Acl(
+        entry.principal,
+        AclOperation.from_code(entry.operation),
+        ResourceType.from_code(resource.resource_type),
+        resource.resource_name,
+        PatternType.from_code(pattern_type),
+        AclPermission.from_code(entry.permission_type),
+        entry.host,
+    )
+
+
+def resource_fields(acl: Acl, pattern_field: str = "pattern_type") -> dict[str, Any]:
+    """Return the fields of a message that describe the resources; raises ValueError."""
+    return {
+        "resource_type": ResourceType.code_of(acl.resource_type),
+        "resource_name": acl.resource_name,
+        pattern_field: PatternType.code_of(acl.pattern_type),
+    }
+
+
+def entry_fields(acl: Acl) -> dict[str, Any]:
+    """Return the other fields of a message; raises ValueError."""
+    return {
+        "principal": acl.principal,
+        "host": acl.host,
+        "operation": AclOperation.code_of(acl.operation),
+        "permission_type": AclPermission.code_of(acl.permission),
+    }
+
+
+def filter_in(message: Any) -> AclFilter:
+    """Return the filter in DescribeAcls or DeleteAcls; raises ValueError for UNKNOWN."""
+    return AclFilter(
+        message.principal_filter,
+        AclOperation.from_filter_code(message.operation),
+        ResourceType.from_filter_code(message.resource_type_filter),
+        message.resource_name_filter,
+        PatternType.from_filter_code(message.pattern_type_filter),
+        AclPermission.from_filter_code(message.permission_type),
+        message.host_filter,
+    )
+
+
+def filter_fields(wanted: AclFilter) -> dict[str, Any]:
+    """Return the fields of a filter in DescribeAcls and DeleteAcls; raises ValueError."""
+    return {
+        "principal_filter": wanted.principal,
+        "operation": AclOperation.code_of(wanted.operation),
+        "resource_type_filter": ResourceType.code_of(wanted.resource_type),
+        "resource_name_filter": wanted.resource_name,
+        "pattern_type_filter": PatternType.code_of(wanted.pattern_type),
+        "permission_type": AclPermission.code_of(wanted.permission),
+        "host_filter": wanted.host,
+    }
 
 
 RESOURCE_OPERATIONS: dict[ResourceType, tuple[AclOperation, ...]] = {

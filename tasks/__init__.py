@@ -43,6 +43,8 @@ sqlalchemy/ the outbox for SQLAlchemy
 service/    runs workers as a service, for both commands
 
 The names are loaded on first use, so a program that only enqueues does not load the worker.
+Members of `Queue` that programs must not use have an underscore, also if the worker, the test kit
+or the Django backend needs them.
 """
 
 from importlib import import_module

@@ -1,5 +1,7 @@
 """A task: a function that makes jobs for its queue."""
 
+# pyright: reportPrivateUsage=false
+
 import copy
 import functools
 import logging
@@ -47,11 +49,11 @@ class _Owner(Protocol):
     """What a task needs of its `Queue`."""
 
     name: str
-    schedules: dict[str, Schedule]
-    converts_arguments: bool
-    definitions: Definitions
-    started_workers: int
-    on_dead_hooks: MutableMapping[str, Hook]
+    _schedules: dict[str, Schedule]
+    _converts_arguments: bool
+    _definitions: Definitions
+    _started_workers: int
+    _on_dead_hooks: MutableMapping[str, Hook]
     outbox: SessionOutbox | None
 
     def enqueue_many(self, jobs: Iterable[Job]) -> None: ...
@@ -60,7 +62,10 @@ class _Owner(Protocol):
 
 
 class Task(Generic[P, R]):
-    """A function that the workers of a queue run. A plain call runs it at once, without a job."""
+    """A function that the workers of a queue run. A plain call runs it at once, without a job.
+
+    Programs may read its function `func`, its `queue`, its `limits`, and the `origin` of its jobs.
+    """
 
     def __init__(
         self, queue: _Owner, function: Callable[P, R], name: str | None, limits: Limits
@@ -76,7 +81,7 @@ class Task(Generic[P, R]):
         self._owner = queue
         self._parameters = Parameters(function)
         types = ArgumentTypes(self._name, function, self._parameters)
-        self._types = types if queue.converts_arguments else None
+        self._types = types if queue._converts_arguments else None
         self._run_after: datetime | timedelta | None = None
         self._metadata: Mapping[str, object] = {}
         self._transaction: tuple[SessionOutbox, object] | None = None
@@ -103,7 +108,7 @@ class Task(Generic[P, R]):
         """Pickle a task by its name in its module, as a function is."""
         if self._transaction is not None:
             raise TypeError(f"{self!r} cannot be pickled with its session")
-        if (path := self.import_path()) is None:
+        if (path := self._import_path()) is None:
             return super().__reduce_ex__(protocol)
         return _imported, (path, self._run_after, self._metadata)
 
@@ -112,7 +117,7 @@ class Task(Generic[P, R]):
         """The name by which jobs refer to this task."""
         return self._name
 
-    def import_path(self) -> str | None:
+    def _import_path(self) -> str | None:
         """Return MODULE:NAME if importing the function's name yields this task; otherwise None."""
         try:
             path = f"{self.func.__module__}:{self.func.__qualname__}"
@@ -225,7 +230,7 @@ class Task(Generic[P, R]):
         call is a job itself, and is retried if it fails.
         Raises TypeError for other parameters, and ValueError if the task has another hook.
         """
-        return add_hook(self._owner.on_dead_hooks, self._owner.definitions, self.name, hook)
+        return add_hook(self._owner._on_dead_hooks, self._owner._definitions, self.name, hook)
 
     def schedule(
         self,
@@ -258,21 +263,21 @@ class Task(Generic[P, R]):
             raise TypeError("a schedule sets the time of its jobs: leave out run_after")
         model = copy.deepcopy(checked)  # The caller may change its arguments later.
         new = Schedule(self.name if name is None else name, timing, model)
-        definitions, key = self._owner.definitions, ("schedule", new.name)
-        is_free = self._owner.schedules.get(new.name, new).is_like(new)
+        definitions, key = self._owner._definitions, ("schedule", new.name)
+        is_free = self._owner._schedules.get(new.name, new).is_like(new)
         if not (is_free or definitions.is_repeated(key, self.func)):
             raise ValueError(
                 f"{self.queue!r} already has a schedule {new.name!r}: give one of them another "
                 "name, with schedule(name=...)"
             )
-        if self._owner.started_workers and new.name not in self._owner.schedules:
+        if self._owner._started_workers and new.name not in self._owner._schedules:
             log.warning(
                 "the schedule %r may tick late or never, because the worker of %r has already "
                 "started: declare it in a module that the worker imports at its start",
                 *(new.name, self.queue),
             )
         definitions.claim(key, self.func, None)
-        self._owner.schedules[new.name] = new
+        self._owner._schedules[new.name] = new
 
 
 def _imported(path: str, run_after: Any, metadata: Mapping[str, object]) -> object:

@@ -101,11 +101,11 @@ class Broker(ControlledKafka):
         """The status with which the last process has exited, or minus the signal that ended it."""
         self.test_url = ""
         """The URL of the test port since the last start; see testing/node/port.py."""
-        self._test_port: JsonClient | None = None
+        self._test_port_client: JsonClient | None = None
         self.is_paused = False
         self._wants_test_port = has_test_port
         self._unreachable: list[int] = []
-        self.before_launch: Callable[[], None] = lambda: None
+        self._before_launch: Callable[[], None] = lambda: None
         """Called before each start; a cluster provides the files of --secure with it."""
         self._is_ready = False
         self._on_line = on_line
@@ -168,7 +168,7 @@ class Broker(ControlledKafka):
         return 0 if process is None else process.pid
 
     @property
-    def test_port(self) -> "JsonClient":
+    def _test_port(self) -> "JsonClient":
         """The client of the test port, see `testing/node/port.py`.
 
         Raises ValueError if the broker is paused or still starts.
@@ -177,11 +177,11 @@ class Broker(ControlledKafka):
             raise ValueError(f"node {self.node_id} is paused: resume it first")
         if not self._is_ready:
             raise ValueError(f"node {self.node_id} is not ready: wait until it has started")
-        if self._test_port is None or self._test_port.url != self.test_url:
+        if self._test_port_client is None or self._test_port_client.url != self.test_url:
             from .json_client import JsonClient  # Imported on use, for a fast start.
 
-            self._test_port = JsonClient(self.test_url)
-        return self._test_port
+            self._test_port_client = JsonClient(self.test_url)
+        return self._test_port_client
 
     @property
     def _nodes(self) -> "list[Broker]":
@@ -224,7 +224,7 @@ class Broker(ControlledKafka):
 
     def _launch(self) -> None:
         self.wait()
-        self.before_launch()
+        self._before_launch()
         self._launched_s = monotonic_s()
         ownership.make_directories(self.log_file.parent)
         if self._on_line is None:
@@ -253,10 +253,10 @@ class Broker(ControlledKafka):
             self.ready_after_s = monotonic_s() - self._launched_s
             self._is_ready = True
             if self._unreachable:
-                self.disconnect_from(self._unreachable)
+                self._disconnect_from(self._unreachable)
             return self
 
-    def disconnect_from(self, ports: Iterable[int]) -> None:
+    def _disconnect_from(self, ports: Iterable[int]) -> None:
         """Break the connections that the broker has opened to these ports, and prevent new ones.
 
         This replaces the ports of the last call. It lasts until the next one: a broker that starts
@@ -265,7 +265,7 @@ class Broker(ControlledKafka):
         self._unreachable = sorted(ports)
         if self.is_ready:
             with contextlib.suppress(OSError):  # It exits at this moment.
-                self.test_port.request("POST", "/unreachable", {"ports": self._unreachable})
+                self._test_port.request("POST", "/unreachable", {"ports": self._unreachable})
 
     def wait(self) -> int:
         """Wait until the process exits, and return its `exit_status`; 0 without a process.
@@ -275,8 +275,8 @@ class Broker(ControlledKafka):
         with self._exit_lock:  # After a thread that also waits, `exit_status` is known.
             process, self._process = self._process, None
             self._is_ready = self.is_paused = False
-            if self._test_port is not None:
-                self._test_port.close()
+            if self._test_port_client is not None:
+                self._test_port_client.close()
             if process is None:
                 return 0
             atexit.unregister(self._stop_at_exit)
@@ -316,7 +316,7 @@ class Broker(ControlledKafka):
         """End all faults, resume the process if it is suspended, and start it if it has exited."""
         self.resume()
         if self.is_ready:
-            self.test_port.request("DELETE", "/faults")
+            self._test_port.request("DELETE", "/faults")
         self.start()
 
     def send_signal(self, number: int) -> None:

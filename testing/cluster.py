@@ -7,6 +7,8 @@
 The first five of five or more nodes vote in controller elections, otherwise the first three.
 """
 
+# pyright: reportPrivateUsage=false
+
 import asyncio
 import signal
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -186,7 +188,7 @@ class Cluster(ControlledKafka):
         self._cut_links = self._cut_links | {link} if is_cut else self._cut_links - {link}
         for node_id in pair:
             others = {each for cut in self._cut_links if node_id in cut for each in cut} - {node_id}
-            self.brokers[node_id].disconnect_from(
+            self.brokers[node_id]._disconnect_from(
                 port for each in others for port in self._ports[each]
             )
 
@@ -265,7 +267,7 @@ class Cluster(ControlledKafka):
             self.heal_link(*link)
         for broker in self.brokers.values():
             if broker.is_ready:
-                broker.test_port.request("DELETE", "/faults")
+                broker._test_port.request("DELETE", "/faults")
         self.start()
 
     def close(self) -> None:
@@ -305,7 +307,7 @@ class Cluster(ControlledKafka):
         if self._authority_dir:
             from .security import equip
 
-            broker.before_launch = partial(equip, self._authority_dir, broker.data_dir)
+            broker._before_launch = partial(equip, self._authority_dir, broker.data_dir)
         return broker
 
     def _membership(self, node_id: int) -> Iterable[str]:

@@ -17,7 +17,7 @@ class ControlledNode(Protocol):
     test_url: str
 
     @property
-    def test_port(self) -> "JsonClient":
+    def _test_port(self) -> "JsonClient":
         """The client of the test port; raises ValueError if the node cannot respond."""
         ...
 

@@ -8,6 +8,8 @@ The brokers of a cluster share `cluster.faults`: a fault then begins in all of t
 `node`. What a fault does is defined in testing/node/; this module sends it to the test ports.
 """
 
+# pyright: reportPrivateUsage=false
+
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import Any, Final, Literal, Self, TypeAlias, cast
@@ -76,7 +78,7 @@ class Fault:
         """Update the descriptions, unless a broker has stopped since then."""
         for position, (broker, url, state) in enumerate(self._states):
             if broker.is_ready and broker.test_url == url:
-                state = broker.test_port.request(method, f"/faults/{state['id']}")
+                state = broker._test_port.request(method, f"/faults/{state['id']}")
                 self._states[position] = broker, url, state
 
 
@@ -247,7 +249,7 @@ class Faults:
                 if is_redelivery:
                     others = [each for each in self._running(None) if each is not broker]
                     body["peers"] = {each.node_id: each.test_url for each in others}
-                state = broker.test_port.request("POST", "/faults", body)
+                state = broker._test_port.request("POST", "/faults", body)
                 states.append((broker, broker.test_url, state))
         except ValueError:
             fault.end()

@@ -6,6 +6,8 @@ the test's set-up or to a transaction that never commits, and a search for them 
 connection would count in `assertNumQueries`.
 """
 
+# pyright: reportPrivateUsage=false
+
 import contextlib
 import threading
 from collections.abc import Callable, Iterable, Mapping
@@ -27,8 +29,8 @@ MAX_ROWS: Final = 100_000
 
 def require_committed_jobs(queue: Queue) -> None:
     """Raise RuntimeError if the kit would miss jobs, because the test never commits them."""
-    if queue.relay is not None:
-        _require_committed(queue.relay.database, queue.names.topic, f"jobs of {queue!r}")
+    if queue._relay is not None:
+        _require_committed(queue._relay.database, queue.names.topic, f"jobs of {queue!r}")
 
 
 def require_committed_events(cluster: QueueCluster, topic: str) -> None:
@@ -45,12 +47,12 @@ def send_events(cluster: QueueCluster) -> None:
 
 def send_free_jobs(queue: Queue) -> bool:
     """Send SQLAlchemy's committed jobs that are not held; return whether there were any."""
-    return queue.outbox is not None and queue.relay is not None and _empty(queue.relay)
+    return queue.outbox is not None and queue._relay is not None and _empty(queue._relay)
 
 
 def send_held_jobs(queue: Queue) -> None:
     """Send SQLAlchemy's jobs that are still held after a failure."""
-    if queue.outbox is None or (relay := queue.relay) is None:
+    if queue.outbox is None or (relay := queue._relay) is None:
         return
 
     def send() -> bool:
@@ -63,7 +65,7 @@ def send_held_jobs(queue: Queue) -> None:
 
 def send_left_jobs(queue: Queue, cluster: QueueCluster) -> bool:
     """Send the jobs that Django's commit hooks have left behind; return whether it has sent any."""
-    if (relay := queue.relay) is None:
+    if (relay := queue._relay) is None:
         return False
     left = relay.left_in_test.get(cluster, {})
     visible = [each for each, by in left.copy().items() if by in (None, threading.get_ident())]
@@ -79,7 +81,7 @@ def send_left_jobs(queue: Queue, cluster: QueueCluster) -> bool:
 
 def count_unsent(queues: Iterable[Queue], cluster: QueueCluster) -> dict[str, int]:
     """Return the number of committed jobs in the outbox, by the name of the queue."""
-    return {each.name: _count(each.relay, cluster) for each in queues if each.relay is not None}
+    return {each.name: _count(each._relay, cluster) for each in queues if each._relay is not None}
 
 
 def warn_of_unsent(counts: Mapping[str, int]) -> None:

@@ -1,5 +1,7 @@
 """One run of `Queues`: real workers in the background loop, which hand each job to the test."""
 
+# pyright: reportPrivateUsage=false
+
 import asyncio
 import atexit
 import contextlib
@@ -63,7 +65,7 @@ class Call(NamedTuple):
         async def run() -> None:
             with self._reporting():
                 timeout_s = self._timeout_s()
-                await finish(self.queue.ahandle(self.record), timeout_s)
+                await finish(self.queue._ahandle(self.record), timeout_s)
 
         # If the test is cancelled, `gather` raises although the task has caught the error.
         await asyncio.gather(asyncio.create_task(run(), context=self.context))
@@ -149,7 +151,7 @@ class Run:
         found = [
             progress
             for worker in self._workers
-            for progress in (await worker.upkeep.progress(worker.queue.share)).values()
+            for progress in (await worker._upkeep.progress(worker.queue.share)).values()
         ]
         return [each.end for each in found] if all(e.start == e.end for e in found) else None
 

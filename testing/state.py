@@ -8,6 +8,8 @@
 Clients stay connected. See testing/node/snapshots.py and testing/node/clock.py for the details.
 """
 
+# pyright: reportPrivateUsage=false
+
 import time
 from abc import abstractmethod
 from collections.abc import Callable, Generator, Sequence
@@ -119,9 +121,9 @@ class ControlledKafka(Kafka):
             first, *others = self._nodes
             found = self._request_all("/transactions", method="GET") if others else []
             body = {"transactions": [each for of_node in found for each in of_node]}
-            name = first.test_port.request("POST", "/snapshots", body)["id"]
+            name = first._test_port.request("POST", "/snapshots", body)["id"]
             for node in others:
-                node.test_port.request("POST", "/snapshots", {**body, "id": name})
+                node._test_port.request("POST", "/snapshots", {**body, "id": name})
         return Snapshot(name, self)
 
     def restore(self, saved: Snapshot) -> None:
@@ -144,7 +146,7 @@ class ControlledKafka(Kafka):
         """Delete a snapshot before the end of the brokers, which removes all."""
         for node in self._nodes:
             if node.is_running:
-                node.test_port.request("DELETE", f"/snapshots/{saved.id}")
+                node._test_port.request("DELETE", f"/snapshots/{saved.id}")
 
     def _advance(self, advance_ms: int) -> None:
         body = {"advance_ms": advance_ms, "keep_sessions": self.clock.kept_groups}
@@ -155,7 +157,7 @@ class ControlledKafka(Kafka):
 
     def _test_ports(self) -> "list[JsonClient]":
         """Return those of the running brokers; raises ValueError if none runs, or one is paused."""
-        ports = [node.test_port for node in self._nodes if node.is_running]
+        ports = [node._test_port for node in self._nodes if node.is_running]
         if not ports:
             raise ValueError("no broker is running: start one first")
         return ports

@@ -1,6 +1,6 @@
 """CreateAcls: add ACLs; the active controller answers. An ACL that exists is not an error."""
 
-from ...protocol.acls import Acl
+from ...protocol.acls import Acl, acl_in
 from ...protocol.api.create_acls import (
     CreateAclsRequest,
     CreateAclsRequestCreation,
@@ -29,7 +29,7 @@ async def handle(
 
 def _read(creation: CreateAclsRequestCreation) -> Acl | CommandResult:
     try:
-        acl = Acl.from_message(creation, creation.resource_pattern_type, creation)
+        acl = acl_in(creation, creation.resource_pattern_type, creation)
         check_acl(acl)
     except ValueError as error:
         return security.invalid(error)

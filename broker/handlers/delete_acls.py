@@ -2,7 +2,13 @@
 
 from collections.abc import Iterable
 
-from ...protocol.acls import Acl, AclFilter
+from ...protocol.acls import (
+    Acl,
+    AclFilter,
+    entry_fields,
+    filter_in,
+    resource_fields,
+)
 from ...protocol.api.delete_acls import (
     DeleteAclsRequest,
     DeleteAclsRequestFilter,
@@ -40,7 +46,7 @@ async def handle(
 
 def _read(wanted: DeleteAclsRequestFilter) -> AclFilter | CommandResult:
     try:
-        return AclFilter.from_message(wanted)
+        return filter_in(wanted)
     except ValueError as error:
         return security.invalid(error)
 
@@ -51,7 +57,7 @@ def _answer(result: CommandResult, deleted: Iterable[Acl] = ()) -> DeleteAclsRes
         error_message=result.explanation,
         matching_acls=[
             DeleteAclsResponseMatchingAcl(
-                error_code=ErrorCode.NONE, **each.resource_fields(), **each.entry_fields()
+                error_code=ErrorCode.NONE, **resource_fields(each), **entry_fields(each)
             )
             for each in deleted
         ],

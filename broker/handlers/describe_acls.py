@@ -1,6 +1,6 @@
 """DescribeAcls: list the ACLs that a filter selects, as far as this broker has applied them."""
 
-from ...protocol.acls import AclFilter, PatternType, ResourceType
+from ...protocol.acls import PatternType, ResourceType, entry_fields, filter_in, resource_fields
 from ...protocol.api.describe_acls import (
     DescribeAclsRequest,
     DescribeAclsResponse,
@@ -22,15 +22,15 @@ def handle(
     if not context.config.authorizer_class_name:
         return _refuse(security.NO_AUTHORIZER)
     try:
-        wanted = AclFilter.from_message(request)
+        wanted = filter_in(request)
     except ValueError as error:
         return _refuse(security.invalid(error))
     resources: dict[tuple[ResourceType, PatternType, str], DescribeAclsResponseResource] = {}
     for acl in context.controller.image.acls.select(wanted):
         key = acl.resource_type, acl.pattern_type, acl.resource_name
         if key not in resources:
-            resources[key] = DescribeAclsResponseResource(**acl.resource_fields(), acls=[])
-        resources[key].acls.append(DescribeAclsResponseAcl(**acl.entry_fields()))
+            resources[key] = DescribeAclsResponseResource(**resource_fields(acl), acls=[])
+        resources[key].acls.append(DescribeAclsResponseAcl(**entry_fields(acl)))
     return DescribeAclsResponse(error_code=ErrorCode.NONE, resources=list(resources.values()))
 
 

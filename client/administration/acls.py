@@ -3,7 +3,14 @@
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from ...protocol.acls import Acl, AclFilter
+from ...protocol.acls import (
+    Acl,
+    AclFilter,
+    acl_in,
+    entry_fields,
+    filter_fields,
+    resource_fields,
+)
 from ...protocol.api.create_acls import (
     CreateAclsRequest,
     CreateAclsRequestCreation,
@@ -26,7 +33,7 @@ async def create_acls(network: Network, acls: Sequence[Acl], timeout_ms: int) ->
     """Create ACLs; raises the first error, and ValueError for a value that Kafka does not have."""
     creations = [
         CreateAclsRequestCreation(
-            **each.resource_fields("resource_pattern_type"), **each.entry_fields()
+            **resource_fields(each, "resource_pattern_type"), **entry_fields(each)
         )
         for each in _checked(acls, Acl)
     ]
@@ -41,7 +48,7 @@ async def create_acls(network: Network, acls: Sequence[Acl], timeout_ms: int) ->
 
 async def describe_acls(network: Network, wanted: AclFilter, timeout_ms: int) -> list[Acl]:
     """Return the ACLs that a filter selects, sorted."""
-    request = DescribeAclsRequest(**wanted.message_fields())
+    request = DescribeAclsRequest(**filter_fields(wanted))
     response = await requests.query(network, request, DescribeAclsResponse, timeout_ms)
     raise_first(_outcomes([response]))
     return sorted(_acl(resource, each) for resource in response.resources for each in resource.acls)
@@ -50,7 +57,7 @@ async def describe_acls(network: Network, wanted: AclFilter, timeout_ms: int) ->
 async def delete_acls(network: Network, filters: Sequence[AclFilter], timeout_ms: int) -> list[Acl]:
     """Delete the ACLs that the filters select, and return them sorted; raises the first error."""
     wanted = [
-        DeleteAclsRequestFilter(**each.message_fields()) for each in _checked(filters, AclFilter)
+        DeleteAclsRequestFilter(**filter_fields(each)) for each in _checked(filters, AclFilter)
     ]
     deleted: set[Acl] = set()
 
@@ -75,7 +82,7 @@ def _checked(items: Sequence[Any], kind: type) -> Sequence[Any]:
 
 def _acl(resource: Any, entry: Any) -> Acl:
     try:
-        return Acl.from_message(resource, resource.pattern_type, entry)
+        return acl_in(resource, resource.pattern_type, entry)
     except ValueError as error:
         message = f"the cluster has an ACL that this client cannot read: {error}"
         raise UnsupportedByCluster(message) from None

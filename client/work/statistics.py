@@ -52,11 +52,12 @@ class WorkStatistics:
     cancelled: int = 0
     """Jobs of a queue that were dropped without a call, because they were cancelled."""
 
-    def count_failure(self, task: str, error: str, attempt: int) -> None:
-        """Add a failure to `task_failures`; `error` begins with its type."""
-        number = str(attempt) if attempt < LATE_ATTEMPT else f"{LATE_ATTEMPT}+"
-        name = task[:MAX_NAME_CHARACTERS].encode(errors="replace").decode()
-        key = name, error.partition(":")[0].partition(";")[0], number
-        if key not in self.task_failures and len(self.task_failures) >= MAX_FAILURE_KINDS:
-            key = "other", "other", number
-        self.task_failures[key] += 1
+
+def count_failure(statistics: WorkStatistics, task: str, error: str, attempt: int) -> None:
+    """Add a failure to `task_failures`; `error` begins with its type."""
+    number = str(attempt) if attempt < LATE_ATTEMPT else f"{LATE_ATTEMPT}+"
+    name = task[:MAX_NAME_CHARACTERS].encode(errors="replace").decode()
+    key = name, error.partition(":")[0].partition(";")[0], number
+    if key not in statistics.task_failures and len(statistics.task_failures) >= MAX_FAILURE_KINDS:
+        key = "other", "other", number
+    statistics.task_failures[key] += 1

@@ -21,9 +21,9 @@ class Destination(NamedTuple):
 class SessionOutbox(Protocol):
     """The interface of a queue's `outbox`: a table that stores jobs in a database transaction."""
 
-    service: "OutboxService[Any]"
+    _service: "OutboxService[Any]"
 
-    def attach(
+    def _attach(
         self, queue: str, senders: "Senders", destination: Destination | None = None
     ) -> "Relay":
         """Register a queue, and return the relay, which sends its jobs to the cluster."""

@@ -4,6 +4,8 @@
 /health/live     200 while the event loop works and no lifespan keeps failing: otherwise restart
 """
 
+# pyright: reportPrivateUsage=false
+
 from collections.abc import Mapping
 from http import HTTPStatus
 from typing import Final
@@ -99,7 +101,7 @@ async def page(
 
 
 def _has_children(worker: Worker) -> bool:
-    settings = worker._work_settings  # pyright: ignore[reportPrivateUsage]
+    settings = worker._work_settings
     return isinstance(settings.concurrency, Processes)
 
 
@@ -107,7 +109,7 @@ def _liveness(workers: Mapping[str, Worker]) -> Response:
     for group, worker in workers.items():
         if not isinstance(worker, QueueWorker):
             continue
-        for state in worker._policy.lifespan.states():  # pyright: ignore[reportPrivateUsage]
+        for state in worker._policy.lifespan.states():
             if state.problem and monotonic_s() - state.failing_since_s >= MAX_FAILING_S:
                 text = f"{group}: {state.problem}\n"
                 return Response(HTTPStatus.SERVICE_UNAVAILABLE, [text.encode(errors="replace")])
@@ -147,7 +149,7 @@ def _add_worker(metrics: Page, worker: Worker, group: str) -> None:
         labels = format_labels(group=group, task=task, error=error, attempt=attempt)
         metrics.add(TASK_FAILURES, count, labels)
     if isinstance(worker, QueueWorker):
-        for schedule, tick_ms in worker.next_ticks_ms.items():
+        for schedule, tick_ms in worker._next_ticks_ms.items():
             metrics.add(NEXT_TICK, tick_ms // 1000, format_labels(group=group, schedule=schedule))
     _add_summary(metrics, WAIT, statistics.wait, group)
     _add_summary(metrics, WORK, statistics.work, group)

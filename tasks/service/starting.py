@@ -1,5 +1,7 @@
 """Prepares a process for an application, and starts the workers of its queues."""
 
+# pyright: reportPrivateUsage=false
+
 import contextlib
 import io
 import logging
@@ -100,14 +102,14 @@ def _service_of(name: str, queue: Queue, load: Loader, options: ServiceOptions) 
     _warn_about(queue, concurrency)
     known = f" with the tasks {', '.join(map(repr, sorted(queue.tasks)))}" if queue.tasks else ""
     description = f"queue {queue.name}{known}, {concurrency}"
-    return Service(worker, queue.cluster, queue.names.group, description, queue.outbox_service)
+    return Service(worker, queue._cluster, queue.names.group, description, queue._outbox_service)
 
 
 def _check_fit(queue: Queue, options: ServiceOptions) -> None:
     if queue.share and (options.group_protocol or options.session_timeout_s):
         option = "--group-protocol" if options.group_protocol else "--session-timeout"
         raise WrongUsage(f"{option} needs a consumer group, and {queue!r} has share=True")
-    _check_address(repr(queue), queue.cluster, options)
+    _check_address(repr(queue), queue._cluster, options)
 
 
 def _check_address(owner: str, cluster: QueueCluster, options: ServiceOptions) -> None:

@@ -69,10 +69,12 @@ class Outbox:
         self._own = Destination(bootstrap_servers, ClusterFinder(bootstrap_servers, security))
         self._follows_queues = bootstrap_servers is None and not security
         self._destinations: dict[str, Destination] = {}
-        self.service: OutboxService[Any] = OutboxService(self._database, self._cluster)
+        self._service: OutboxService[Any] = OutboxService(self._database, self._cluster)
         event.listen(self._engine, "checkin", self._transaction_ended)
 
-    def attach(self, queue: str, senders: Senders, destination: Destination | None = None) -> Relay:
+    def _attach(
+        self, queue: str, senders: Senders, destination: Destination | None = None
+    ) -> Relay:
         """Register a queue, and return the relay that sends its jobs; `Queue` calls this."""
         if destination is not None and self._follows_queues:
             self._destinations[queue] = destination
@@ -124,7 +126,7 @@ class Outbox:
         Raises TypeError unless key, value and the values of headers are bytes or None; ValueError
         for an invalid topic name, a header `id`, or more than 1 MB; and the errors of `add`.
         """
-        new = self.service.new_event(topic, value, key, headers)
+        new = self._service.new_event(topic, value, key, headers)
         self._destination()
         connection = self._sessions.connection_of(session, "publish")
         flush(session)

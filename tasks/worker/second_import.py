@@ -4,6 +4,8 @@
 runs the file again, as `app`. That creates a second `Queue`, which gets the other module's tasks.
 """
 
+# pyright: reportPrivateUsage=false
+
 import logging
 import os
 import sys
@@ -31,7 +33,7 @@ def warn_of_second_import(queue: Queue) -> None:
 
 
 def _registered(queue: Queue) -> set[str]:
-    kinds = {"task": queue.tasks, "hook": queue.on_dead_hooks, "schedule": queue.schedules}
+    kinds = {"task": queue.tasks, "hook": queue._on_dead_hooks, "schedule": queue._schedules}
     return {f"the {kind} {name!r}" for kind, names in kinds.items() for name in names}
 
 

@@ -9,6 +9,8 @@ or whose offsets have expired, starts at the first of them. A change of the kind
 A dead letter has a copy of its job, also one that a broker writes, so it needs no deleted record.
 """
 
+# pyright: reportPrivateUsage=false
+
 import itertools
 import logging
 from asyncio.tasks import sleep
@@ -58,7 +60,7 @@ class Upkeep(AdminClient):
 
         `supervisor` reports the failures of `delete_finished`.
         """
-        super().__init__(**queue.cluster.options)
+        super().__init__(**queue._cluster.options)
         self._queue = queue
         self._supervisor = supervisor
         self._topic, self._group = queue.names.topic, queue.names.group
@@ -127,7 +129,7 @@ class Upkeep(AdminClient):
         return await progress_of(self, self._group, self._topic, is_share)
 
     async def _ensure_topic(self) -> None:
-        await ensure_topic(self._require_running(), self._queue.topic, self._timeout_ms)
+        await ensure_topic(self._require_running(), self._queue._topic, self._timeout_ms)
 
     async def _delete_finished(self) -> None:
         network, is_share = self._require_running(), self._queue.share

@@ -126,7 +126,7 @@ def test_hooks_can_use_the_database_and_follow_a_task_to_any_queue(queues, queue
 
     result = here(project.hang).enqueue()
     assert (queues.run(queue), calls) == ((2, 0, 1), [(result.id, 0)] * 2)
-    assert len(task_backends["default"].queue().on_dead_hooks) == 1
+    assert len(task_backends["default"].queue()._on_dead_hooks) == 1
     with pytest.raises(TypeError):
         on_dead(of_task)
 
@@ -302,7 +302,7 @@ def test_a_manual_transaction_is_left_to_the_sweep(queues, queue, here):
         transaction.commit()
     finally:
         transaction.set_autocommit(True)
-    queue.relay.sweep()
+    queue._relay.sweep()
     assert sent(queues, queue) == [1]
 
 
@@ -471,13 +471,13 @@ def test_tests_send_nothing_to_a_real_cluster(
         utils.setup_test_environment()
         try:
             result = note.using(queue_name=queue.name).enqueue(1)
-            queue.relay.sweep()
+            queue._relay.sweep()
             queue.cancel(result.id), async_to_sync(queue.acancel)(result.id)
             with pytest.raises(TypeError):
                 queue.cancel(result)
         finally:
             utils.teardown_test_environment()
-            close_senders(queue.cluster)
+            close_senders(queue._cluster)
     assert OutboxJob.objects.filter(queue=queue.name).count() == kept
     with AdminClient(**shared_broker.client_options) as admin:
         assert (queue.names.delay_topic in admin.list_topics()) == (not kept)
@@ -506,7 +506,7 @@ def test_an_idle_sweeper_keeps_no_transaction_or_pooled_connection(database, que
     rows.create(backend=database, queue=queue.name, envelope=envelope, held_until_us=0)
     connection.close()
     stop = threading.Event()
-    thread = threading.Thread(target=keep_sweeping, args=[queue.relay, stop])
+    thread = threading.Thread(target=keep_sweeping, args=[queue._relay, stop])
 
     def is_empty():
         with closing(connection):
@@ -621,7 +621,7 @@ def test_a_schedule_outlasts_a_change_of_the_settings(migrated, shared_broker):
         try:
             assert (queues.run(queue).done, calls[-1]) == (1, "tick")
         finally:
-            queue.schedules.clear()
+            queue._schedules.clear()
 
 
 def test_a_task_of_django_ignores_its_annotations(queues, queue, here):

@@ -24,11 +24,11 @@ async def test_finished_jobs_are_deleted_although_the_start_offset_trails_them(s
     queue = Queue("swept", bootstrap_servers=servers, enqueue_timeout_s=DEADLINE_S)
     note = queue.task(name="note")(lambda number: None)
     await queue.aenqueue_many(map(note.job, range(20)))
-    close_senders(queue.cluster)
+    close_senders(queue._cluster)
     async with QueueWorker(queue) as worker:
         await worker.run(until=lambda statistics: statistics.done == 20)
-        await worker.upkeep.delete_finished()
-        progress = await worker.upkeep.progress(True)
+        await worker._upkeep.delete_finished()
+        progress = await worker._upkeep.progress(True)
     assert sum(each.first for each in progress.values()) == 20
 
 
@@ -36,7 +36,7 @@ async def test_a_claim_is_an_ordinary_fetch_with_which_a_lone_worker_gets_its_jo
     queue = Queue("claimed", partitions=1, bootstrap_servers=servers, enqueue_timeout_s=DEADLINE_S)
     may_end = asyncio.Event()
     await queue.task(name="wait")(may_end.wait).aenqueue()
-    close_senders(queue.cluster)
+    close_senders(queue._cluster)
     async with QueueWorker(queue, concurrency=Tasks(1)) as worker:
         running = asyncio.create_task(worker.run(until=lambda statistics: statistics.done))
         await until(lambda: worker.statistics.in_flight)

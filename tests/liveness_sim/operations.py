@@ -55,7 +55,7 @@ class Clients:
         share = seed % 3 != 2
         queue = Queue("mail", share=share, partitions=len(PARTITIONS), **self._options)
         self._task = queue.task(name="work")(self._work)
-        self._sender = Sender(queue.cluster, queue.topic, self.enqueue_timeout_s, share)
+        self._sender = Sender(queue._cluster, queue._topic, self.enqueue_timeout_s, share)
         self._worker = QueueWorker(queue, concurrency=Tasks(16))
 
     async def start(self) -> None:

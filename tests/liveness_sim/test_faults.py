@@ -154,7 +154,7 @@ async def test_a_node_copies_a_large_change_of_the_metadata_over_a_thin_link(wor
 async def test_by_default_an_enqueue_outlasts_a_failover(world):
     queue = Queue("mail", bootstrap_servers=world.bootstrap)
     task = queue.task(name="work")(print)
-    short, default = (Sender(queue.cluster, queue.topic, each) for each in (5, None))
+    short, default = (Sender(queue._cluster, queue._topic, each) for each in (5, None))
     for sender in short, default:
         await sender.send([task.job()])
     world.others(world.controller)[0].lose_power()
@@ -166,7 +166,7 @@ async def test_by_default_an_enqueue_outlasts_a_failover(world):
 @played
 async def test_an_enqueue_gives_up_if_all_nodes_are_down(world):
     queue = Queue("mail", bootstrap_servers=world.bootstrap)
-    task, sender = queue.task(name="work")(print), Sender(queue.cluster, queue.topic, None)
+    task, sender = queue.task(name="work")(print), Sender(queue._cluster, queue._topic, None)
     await sender.send([task.job()])
     for machine in world.machines:
         machine.lose_power()

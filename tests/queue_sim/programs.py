@@ -108,7 +108,7 @@ class SenderProgram(Program):
         for name in "work", "new", "limited":
             self.queue.task(name=name)(lambda number: None)
         self._sender = Sender(
-            self.queue.cluster, self.queue.topic, ENQUEUE_TIMEOUT_S, is_share=self.queue.share
+            self.queue._cluster, self.queue._topic, ENQUEUE_TIMEOUT_S, is_share=self.queue.share
         )
 
     def send(self, *jobs: JobHistory) -> "asyncio.Task[None]":

@@ -185,7 +185,7 @@ def test_no_job_is_deleted_before_a_new_leader_has_read_the_state():
             for machine in world.machines:
                 await world.shut_down(machine)
                 await world.heal()
-        async with QueueWorker(worker.queue).upkeep as upkeep:
+        async with QueueWorker(worker.queue)._upkeep as upkeep:
             await upkeep.delete_finished()
             assert world.stored(world.names.topic) == world.jobs
             await warm_worker(world)

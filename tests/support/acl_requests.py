@@ -2,6 +2,7 @@
 
 from minikafka import Acl
 from minikafka.broker.config.broker import STANDARD_AUTHORIZER
+from minikafka.protocol.acls import entry_fields, resource_fields
 from minikafka.protocol.api.alter_user_scram_credentials import (
     AlterUserScramCredentialsRequest,
     ScramCredentialDeletion,
@@ -30,7 +31,7 @@ def creating(*created: Acl) -> CreateAclsRequest:
     return CreateAclsRequest(
         creations=[
             CreateAclsRequestCreation(
-                **each.resource_fields("resource_pattern_type"), **each.entry_fields()
+                **resource_fields(each, "resource_pattern_type"), **entry_fields(each)
             )
             for each in created
         ]

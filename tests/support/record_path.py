@@ -211,7 +211,7 @@ async def _run_job(cluster: ThreeNodes, recording: Recording) -> None:
     async def welcome(user_id: int) -> None: ...
 
     # `enqueue` would run the sender in another thread, outside the simulated network.
-    sender = Sender(mail.cluster, mail.topic, timeout_s=30, is_share=True)
+    sender = Sender(mail._cluster, mail._topic, timeout_s=30, is_share=True)
     hosts = {"application": CLIENT_HOST, "worker": CLIENT_HOST}
     with patch("time.time", lambda: cluster.now_ms / 1000), recording.watching(hosts):
         await sender.send([welcome.job(7)])

@@ -37,19 +37,7 @@ ARGUMENT = re.compile(r"^    (\w+(?:, \w+)*): (.+(?:\n {8}.+)*)", re.MULTILINE)
 CONFIG_NAMES = {name: option for name, (option, _) in OPTIONS.items()} | SECURITY_NAMES
 SHARED = (AdminClient, Consumer)
 """Other clients have some of their options, with the same defaults, and do not describe them."""
-INTERNAL = {
-    *("applies_to", "entry_fields", "from_message", "matches", "message_fields", "resource_fields"),
-    *("get_loop", "node_id", "of", "running"),
-    *(
-        "QueueWorker.next_ticks_ms",
-        "Job.create",
-        "Job.repeated",
-        "Outbox.attach",
-        "Task.import_path",
-    ),
-    *("Queue.ahandle", "Queue.cluster", "Queue.living", "Queue.on_dead_hooks"),
-    *("count_failure", "started_workers"),
-}
+INTERNAL = {"get_loop", "node_id", "of", "running"}
 """Members of public classes that only the library itself uses."""
 DESCRIBED_BY_PAGE = {"Delivery"}
 """Classes whose methods are those of a standard class, which their page names."""

@@ -23,7 +23,7 @@ def test_the_first_source_decides(first, tmp_path, monkeypatch):
     monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", given.get("variable", ""))
     if "file-of-variable" in files:
         monkeypatch.setenv("MINIKAFKA_CLIENT_CONFIG", files["file-of-variable"])
-    assert Queue("mail", bootstrap_servers=given.get("argument")).cluster.servers == given[first]
+    assert Queue("mail", bootstrap_servers=given.get("argument"))._cluster.servers == given[first]
 
 
 def test_a_port_is_that_of_the_kit_only_on_this_machine_and_while_its_broker_exists(monkeypatch):

@@ -17,6 +17,7 @@ from sqlalchemy import create_engine
 
 from minikafka import KafkaTimeout
 from minikafka.tasks import Job, QueueWorker, Reject
+from minikafka.tasks.job import repeated
 
 from ..support.postgres import running_postgres
 from ..support.tasks_guide import PROGRAMS
@@ -119,7 +120,7 @@ def test_the_programs_about_schedules(kafka_queues, kafka_broker):
     exec("\n".join(re.findall(r"(?s)```py\n(.*?)```", page)), app)  # noqa: S102
     app["test_the_chores_run_within_two_days"](kafka_queues, kafka_broker)
     times = (datetime.now(UTC) - timedelta(minutes=each) for each in (0, 6))
-    app["chores"].enqueue_many(app["refresh"].job().repeated(str(each), each) for each in times)
+    app["chores"].enqueue_many(repeated(app["refresh"].job(), str(each), each) for each in times)
     assert (kafka_queues.run(app["chores"]).done, app["fetch_prices"].call_count) == (2, 1)
 
 

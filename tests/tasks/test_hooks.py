@@ -71,7 +71,7 @@ def test_a_record_that_is_no_job_calls_no_hook(queue, queues, shared_broker):
 async def reject_one(queue: Queue) -> None:
     """Let the broker write a letter, as it does if a worker dies in a job's last delivery."""
     options = {"group_id": queue.names.group, "acknowledgement_mode": "explicit"}
-    async with ShareConsumer(queue.names.topic, **options, **queue.cluster.options) as consumer:
+    async with ShareConsumer(queue.names.topic, **options, **queue._cluster.options) as consumer:
         consumer.acknowledge(await consumer.getone(), "reject")
         await consumer.commit()
 
@@ -137,12 +137,12 @@ async def test_a_hook_runs_although_an_old_worker_has_given_its_job_up(name, que
     await queues.arun(old)
     await queues.arun(new)
     [letter] = queues.dead_letters(old)
-    await new.aenqueue_many(hook_jobs(letter, new.on_dead_hooks))
+    await new.aenqueue_many(hook_jobs(letter, new._on_dead_hooks))
     with monkeypatch.context() as like_0_5:
         like_0_5.setattr(tries, "UNKNOWN", old.limits)
         like_0_5.setattr(hook_sender.HookSender, "_declare", lambda _: asyncio.sleep(0))
         assert await queues.arun(old) == RunResult(done=0, retried=0, failed=1)
-    assert [len(hook_jobs(each, new.on_dead_hooks)) for each in queues.dead_letters(old)] == [1, 1]
+    assert [len(hook_jobs(each, new._on_dead_hooks)) for each in queues.dead_letters(old)] == [1, 1]
     async with asyncio.timeout(DEADLINE_S), QueueWorker(new) as worker:
         await worker.run(until=lambda statistics: statistics.done)
     assert calls == [(job.id, letter.error)]
@@ -182,7 +182,7 @@ def test_a_letter_in_a_topic_that_was_created_again_calls_its_hook(name, queues,
 async def sender_with_a_hook(queue: Queue) -> AsyncIterator[hook_sender.HookSender]:
     """Yield a sender that does nothing in the background."""
     queue.on_dead(lambda job, error: None)
-    async with AdminClient(**queue.cluster.options) as admin:
+    async with AdminClient(**queue._cluster.options) as admin:
         sender = hook_sender.HookSender(queue, admin, mock.Mock())
         try:
             yield sender
@@ -197,7 +197,7 @@ async def test_a_mark_in_a_hook_log_that_was_created_again_prevents_a_second_cal
         await without.task(end).aenqueue("reject")
         await queues.arun(without)
         [letter] = queues.dead_letters(without)
-        await sender._send(hook_jobs(letter, with_hook.on_dead_hooks))
+        await sender._send(hook_jobs(letter, with_hook._on_dead_hooks))
         await sender._catch_up(0)
     assert await queues.arun(with_hook) == RunResult(done=1, retried=0, failed=0)
 
@@ -224,7 +224,7 @@ def write_letter(queue: Queue, text: str) -> None:
     envelope = Job.create("end", [text]).envelope
     job = ConsumerRecord(queue.names.topic, 0, 0, 0, 0, None, envelope, (), 0)
     [letter] = copies_of(queue.names.dead_letter_topic, job, Failure("Reject", 1))
-    with sync.Producer(**queue.cluster.options) as producer:
+    with sync.Producer(**queue._cluster.options) as producer:
         producer.send(*letter)
 
 

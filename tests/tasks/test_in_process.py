@@ -32,7 +32,7 @@ async def test_a_job_is_stored_retried_and_deleted(tmp_path, share):
                 raise ConnectionError
 
         await welcome.aenqueue(7)
-        await asyncio.to_thread(close_senders, queue.cluster)
+        await asyncio.to_thread(close_senders, queue._cluster)
         log = node.partition(queue.names.topic).log
         assert log.log_end_offset == 1
 
@@ -40,7 +40,7 @@ async def test_a_job_is_stored_retried_and_deleted(tmp_path, share):
             running = asyncio.create_task(worker.run())
             await until(lambda: worker.statistics.done)
             while log.log_start_offset < log.log_end_offset:
-                await worker.upkeep.delete_finished()
+                await worker._upkeep.delete_finished()
         await running
         assert calls == [(7, 1), (7, 2)]
         assert log.log_start_offset == 2

@@ -41,7 +41,7 @@ class Running:
         self.queue = Queue(
             mode, partitions=1, bootstrap_servers=servers, enqueue_timeout_s=DEADLINE_S
         )
-        stack.callback(close_senders, self.queue.cluster)
+        stack.callback(close_senders, self.queue._cluster)
         shutil.copy(Path(__file__).with_name("modes_app.py"), folder / "app.py")
         variables = {"MODE": mode, "MINIKAFKA_BOOTSTRAP": servers}
         if self.has_child:

@@ -41,7 +41,7 @@ def test_enqueue_fails_while_the_cluster_is_down_and_works_afterwards(broker: Br
         for name in ("used", "new")
     )
     for queue in used, new:
-        request.addfinalizer(partial(close_senders, queue.cluster))
+        request.addfinalizer(partial(close_senders, queue._cluster))
     tasks = [queue.task(lambda text: None, name="note") for queue in (used, new)]
 
     def is_stored(task, text: str) -> bool:

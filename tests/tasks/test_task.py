@@ -151,7 +151,7 @@ def test_a_module_that_is_edited_and_reloaded_replaces_its_definitions(tmp_path,
         (tmp_path / "edited.py").write_text(start + "\n" + DEFINITIONS.format(22))
         importlib.reload(module)
         assert (list(module.queue.tasks), result_of(earlier)) == (["answer"], 22)
-        assert "22" in str(module.queue.schedules["answer"].timing)
+        assert "22" in str(module.queue._schedules["answer"].timing)
         (tmp_path / "edited.py").write_text(start + 2 * DEFINITIONS.format(3))
         with pytest.raises(ValueError, match="another name"):
             importlib.reload(module)

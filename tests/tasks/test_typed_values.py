@@ -128,9 +128,9 @@ def test_through_a_queue(queue, queues, way):
 
 def test_after_a_delay_and_by_a_schedule(name, kafka_queues, kafka_broker, tmp_path):
     def schedule(task, value):
-        file = str(len(queue.schedules))
+        file = str(len(queue._schedules))
         task.using(metadata={"file": file}).schedule(cron="@daily", args=[value], name=file)
-        return queue.schedules[file].model
+        return queue._schedules[file].model
 
     queue = TypedQueue(name, partitions=1)
     queue.directory, examples = tmp_path, examples_for(queue)

@@ -77,7 +77,7 @@ class Deployment:
         self.queue = Queue(
             uuid.uuid4().hex, partitions=1, bootstrap_servers=servers, enqueue_timeout_s=DEADLINE_S
         )
-        stack.callback(close_senders, self.queue.cluster)
+        stack.callback(close_senders, self.queue._cluster)
         self._stack, self._folder, self.signal = stack, folder, folder / "signal"
         self._variables = {
             "MINIKAFKA_BOOTSTRAP": servers,

@@ -71,4 +71,4 @@ class WorkerProcesses:
         for process in self._started:
             process.kill()
             process.wait()
-        close_senders(self.queue.cluster)
+        close_senders(self.queue._cluster)

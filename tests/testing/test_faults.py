@@ -319,7 +319,7 @@ def test_wrong_arguments_are_answered_with_the_known_ones(broker):
     ]:
         with pytest.raises(ValueError, match=message):
             start()
-    assert broker.test_port.request("GET", "/faults") == []
+    assert broker._test_port.request("GET", "/faults") == []
 
 
 def test_a_paused_broker_says_that_it_must_be_resumed(broker):
@@ -352,7 +352,7 @@ def test_a_fault_that_cannot_start_on_all_nodes_starts_on_none():
             pytest.raises(ValueError, match="already active"),
         ):
             cluster.faults.disk_full()
-        assert cluster.brokers[1].test_port.request("GET", "/faults") == []
+        assert cluster.brokers[1]._test_port.request("GET", "/faults") == []
         cluster.brokers[2].kill()
         with pytest.raises(ValueError, match=r"node 2 .*not running"):
             cluster.faults.disk_full(node=2)
@@ -368,7 +368,7 @@ def test_no_fault_starts_while_a_node_is_starting():
         cluster.brokers[2].launch()
         with pytest.raises(ValueError, match=r"node 2 .*not ready"):
             cluster.faults.disk_full()
-        assert cluster.brokers[1].test_port.request("GET", "/faults") == []
+        assert cluster.brokers[1]._test_port.request("GET", "/faults") == []
         cluster.recover()
         cluster.faults.disk_full().end()
 
@@ -379,7 +379,7 @@ def test_a_fault_of_one_node_ends_with_its_process():
         with cluster.faults.error("Produce", "NOT_ENOUGH_REPLICAS", node=2) as fault:
             cluster.brokers[2].kill()
             cluster.brokers[2].start()
-            assert cluster.brokers[2].test_port.request("GET", "/faults") == []
+            assert cluster.brokers[2]._test_port.request("GET", "/faults") == []
         assert fault.fired == 0
 
 

@@ -66,8 +66,8 @@ def test_queue(request, fixture):
         welcome.enqueue()
         assert len(broker.records(mail.names.topic)) == 1
     else:
-        assert mail.cluster.servers == REAL
-    assert other.cluster.servers == REAL
+        assert mail._cluster.servers == REAL
+    assert other._cluster.servers == REAL
 
 def test_client(producer, kafka_broker):
     producer.send_and_wait("orders", b"pears")

@@ -356,7 +356,7 @@ def test_a_cluster_still_works_after_a_reset_that_a_paused_broker_prevents(clust
 
 def test_brokers_are_released_if_one_cannot_hold_its_requests(cluster, monkeypatch):
     cluster.create_topic(TOPIC)
-    port = cluster.brokers[3].test_port
+    port = cluster.brokers[3]._test_port
 
     def refuse():
         raise ValueError("the in-sync replicas do not have all records")

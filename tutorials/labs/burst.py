@@ -163,7 +163,7 @@ class Burst:
         """Start the workers, send the burst, and wait for its jobs; raises ChildFailed."""
         pauses = Pauses()
         async with AsyncExitStack() as stack:
-            stack.push_async_callback(asyncio.to_thread, close_senders, self._task.queue.cluster)
+            stack.push_async_callback(asyncio.to_thread, close_senders, self._task.queue._cluster)
             for worker in self._workers:
                 stack.push_async_callback(worker.kill)
                 await worker.start()

@@ -12,6 +12,7 @@ from minikafka.broker.controller import acls
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.cli import main
 from minikafka.hosting.addresses import format_address
+from minikafka.protocol.acls import filter_fields
 from minikafka.protocol.api.alter_user_scram_credentials import (
     ScramCredentialDeletion,
 )
@@ -31,7 +32,7 @@ from ..clusters import Cluster
 from ..in_process import ServedNode, serving
 from ..network.peer import Peer
 
-EVERY_ACL = AclFilter().message_fields()
+EVERY_ACL = filter_fields(AclFilter())
 
 
 CHECKED = altering(

@@ -9,6 +9,7 @@ from minikafka import Acl, AclFilter
 from minikafka.broker.config.broker import STANDARD_AUTHORIZER
 from minikafka.broker.node.node import Node
 from minikafka.broker.requests.exchange import Exchange
+from minikafka.protocol.acls import entry_fields, filter_fields, resource_fields
 from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.create_acls import CreateAclsRequest, CreateAclsRequestCreation
 from minikafka.protocol.api.delete_acls import DeleteAclsRequest, DeleteAclsRequestFilter
@@ -21,11 +22,11 @@ WITH_ACLS = {"authorizer_class_name": STANDARD_AUTHORIZER, "super_users": "User:
 
 async def set_acls(admin: ServedNode | RawClient, *acls: Acl, principal: str | None = None) -> None:
     """Replace all ACLs, or those of one principal."""
-    wanted = DeleteAclsRequestFilter(**AclFilter(principal).message_fields())
+    wanted = DeleteAclsRequestFilter(**filter_fields(AclFilter(principal)))
     assert not (await admin.call(DeleteAclsRequest(filters=[wanted]))).filter_results[0].error_code
     creations = [
         CreateAclsRequestCreation(
-            **each.resource_fields("resource_pattern_type"), **each.entry_fields()
+            **resource_fields(each, "resource_pattern_type"), **entry_fields(each)
         )
         for each in acls
     ]

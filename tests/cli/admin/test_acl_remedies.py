@@ -239,7 +239,7 @@ def test_a_copy_works_after_its_remedies(secured, follow, minikafka, as_user, br
 
 def test_enqueue_and_a_worker_work_after_their_remedies(login, follow, request):
     mail = Queue("mail", partitions=1, **login)
-    request.addfinalizer(lambda: close_senders(mail.cluster))
+    request.addfinalizer(lambda: close_senders(mail._cluster))
     task = mail.task(lambda: None, name="send")
     follow(lambda: refusal_of(task.enqueue))
     task.using(run_after=timedelta(days=1)).enqueue()
@@ -282,7 +282,7 @@ def test_an_outbox_sends_its_events_after_its_remedies(secured, login, follow, t
 
     def sweep() -> str:
         caplog.clear()
-        with closing(outbox.service.new_relay()) as relay:
+        with closing(outbox._service.new_relay()) as relay:
             relay.sweep()
         return "\n".join(each.message for each in caplog.records if each.levelname == "ERROR")
 

@@ -185,7 +185,7 @@ def test_the_roles_of_a_task_queue_cover_enqueueing_retries_and_dead_letters(
         assert minikafka("acl", "add", "--user=app", role, "--queue=mail").status == 0
         login = {"sasl_plain_username": "app", "sasl_plain_password": "secret"}
         queue = Queue("mail", share=share, retry_backoff_s=0.1, **secured.client_options | login)
-        request.addfinalizer(lambda: close_senders(queue.cluster))
+        request.addfinalizer(lambda: close_senders(queue._cluster))
         return queue
 
     def flaky() -> None:
@@ -249,7 +249,7 @@ def test_the_roles_cover_hooks_and_receipts_and_jobs_run_without_these_rights(
     divide = sums.task(lambda number: 1 / number, name="divide")
     divide.on_dead(lambda job, error: None)
     sums.enqueue_many(map(divide.job, range(2)))
-    close_senders(sums.cluster)
+    close_senders(sums._cluster)
 
     def has_caught_up() -> bool:
         return [each.key for each in secured.records(sums.names.hook_topic)].count(
@@ -276,7 +276,7 @@ def test_one_role_covers_the_events_of_its_topics(secured, grant, minikafka, tmp
     outbox.table.create(engine)
     with engine.begin() as connection:
         ids = [outbox.publish(connection, each, b"1") for each in ("hidden", "mails", "orders")]
-    with closing(outbox.service.new_relay()) as relay:
+    with closing(outbox._service.new_relay()) as relay:
         assert (relay.sweep(), "acl add" in caplog.text) == (False, True)
         grant("--consumer")
         roles = "--worker", "--queue=mail", "--outbox", "--topic=orders"
@@ -300,7 +300,7 @@ def test_the_roles_cover_pauses_and_cancellations_also_for_a_worker_without_alte
 
     login, sent = {"sasl_plain_username": "app", "sasl_plain_password": "secret"}, []
     mail = Queue("mail", **secured.client_options | login)
-    request.addfinalizer(lambda: close_senders(mail.cluster))
+    request.addfinalizer(lambda: close_senders(mail._cluster))
     task = mail.task(name="send")(lambda number: sent.append(number))
     with sync.AdminClient(**secured.client_options) as admin:  # as version 0.5.0 has made it
         admin.create_topics([NewTopic(mail.names.delay_topic, CHANNEL, 1, KEEP_ALL)])

@@ -39,7 +39,7 @@ from minikafka.tasks.formats.hook_log import CHECKPOINT_KEY, Checkpoint, TopicEn
 from minikafka.tasks.formats.names import owned_by
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.worker import hook_sender, scheduler
-from minikafka.tasks.worker.upkeep import Upkeep
+from minikafka.tasks.worker._upkeep import Upkeep
 from minikafka.testing import Broker
 from minikafka.transport.connector import PLAINTEXT
 
@@ -122,7 +122,7 @@ class Shop:
 
         def is_settled(state: QueueState) -> bool:
             # A worker stores its schedules after a random wait, which may outlast its jobs.
-            return not state.waiting and len(state.schedules) >= len(self.queue.schedules)
+            return not state.waiting and len(state.schedules) >= len(self.queue._schedules)
 
         async def work() -> None:
             admin = StoredQueue(self.owned.jobs, **self.client_options)
@@ -183,7 +183,7 @@ def new_shop(minikafka, monkeypatch, request):
 
     def new(servers: str, **options) -> Shop:
         shop = Shop(minikafka, servers, name, **options)
-        request.addfinalizer(lambda: close_senders(shop.queue.cluster))
+        request.addfinalizer(lambda: close_senders(shop.queue._cluster))
         return shop
 
     return new
@@ -417,7 +417,7 @@ def test_a_job_at_the_offset_of_a_lost_one_is_copied(minikafka, broker, there, d
         admin.alter_group_offsets(topic, {(topic, lost.partition): commit})
     lose_records(broker, topic, lost.partition)
     job = old.task.using(run_after=delay).enqueue("new")
-    close_senders(old.queue.cluster)
+    close_senders(old.queue._cluster)
     new = Shop(minikafka, there, name, share=False)
     assert old.copy_to(new).status == 0
     assert [job_id for _, job_id, *_ in new.jobs()] == [job.id]
@@ -436,7 +436,7 @@ def test_a_job_at_the_offset_of_a_lost_one_is_not_finished_in_a_share_group(
     assert old.copy_to(new).status == 0
     assert [job_id for state, job_id, *_ in new.jobs() if state == "waiting"] == [job.id]
     assert Shop(minikafka, old.servers, name, share=False).work("new") == {"new": 1}
-    close_senders(old.queue.cluster)
+    close_senders(old.queue._cluster)
 
 
 def test_the_next_copy_replaces_the_instructions_at_the_destination(old, new):
@@ -487,7 +487,7 @@ def test_a_job_that_dies_again_at_its_old_offset_is_dead_and_calls_its_hook(old,
 
 
 def test_a_hook_that_only_the_destination_has_had_is_not_called_for_copied_letters(old, new):
-    old.queue.on_dead_hooks.clear()
+    old.queue._on_dead_hooks.clear()
     old.task.enqueue("reject")
     old.work("reject")
     new.work()
@@ -524,7 +524,7 @@ def copy_in_process(old: Shop, new: Shop) -> Copied:
 def with_letters(new_shop, shared_broker) -> Shop:
     """A queue with three dead letters: the first is deleted, and the job of the last was resent."""
     shop = new_shop(shared_broker.bootstrap_servers, keep_done=None)
-    shop.queue.on_dead_hooks.clear()
+    shop.queue._on_dead_hooks.clear()
     shop.task.enqueue("reject"), shop.task.enqueue("reject")
     shop.work("reject", "reject")
     job = shop.task.enqueue("reject, resent")
@@ -678,7 +678,7 @@ def test_a_copy_is_not_replaced_from_another_source(old, new):
     old.task.enqueue("moved")
     assert old.copy_to(new).status == 0
     old.command("queue", "delete", old.name, "--yes")
-    close_senders(old.queue.cluster)
+    close_senders(old.queue._cluster)
     old.task.enqueue("late")
     assert_refused(old, new, "queue delete")
 

@@ -51,7 +51,7 @@ class Mail(Shop):
 @pytest.fixture
 def mail(servers, admin):
     yield (mail := Mail(servers, admin))
-    close_senders(mail.queue.cluster)
+    close_senders(mail.queue._cluster)
 
 
 async def test_a_pause_holds_jobs_and_a_cancelled_one_never_runs(mail, admin):
@@ -120,7 +120,7 @@ async def test_a_cancelled_dead_job_is_never_resent_and_no_longer_counts(mail, a
     [topic] = await admin.describe_topics([mail.name])  # Only the letter is to be left.
     await admin.delete_records({(mail.name, each.index): -1 for each in topic.partitions})
     monkeypatch.setattr(instructions, "KEEP_CANCELLED_MS", 0)
-    await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+    await ChannelRewrite(mail.name, mail.queue._cluster, Random()).run(admin._require_running())
     assert (await mail.state()).dead == 1
     assert await mail.jobs("dead") == {"bob": "dead"}
     assert await mail.jobs("cancelled") == {"ann": "cancelled"}
@@ -151,7 +151,7 @@ async def test_a_task_that_pauses_its_worker_gives_the_reason(mail):
 async def test_a_compaction_and_a_purge_keep_pause_and_cancellations(mail, admin):
     await mail.queue.acancel((await mail.task.aenqueue("ann")).id)
     await operating.pause(admin, state := await mail.state(), now_ms(), None)
-    await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+    await ChannelRewrite(mail.name, mail.queue._cluster, Random()).run(admin._require_running())
     await admin.purge((await admin.plan_purge(state, ["delayed"])).deletions)
     state = await mail.state()
     assert state.is_paused
@@ -172,7 +172,7 @@ async def test_a_worker_that_may_not_see_the_dead_letters_still_rewrites(mail, a
     ann = await mail.task.aenqueue("ann")
     for job_id in (ann.id, "a-finished-job"):
         await mail.queue.acancel(job_id)
-    await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+    await ChannelRewrite(mail.name, mail.queue._cluster, Random()).run(admin._require_running())
     assert set((await admin.instructions_of(mail.name)).cancelled) == {ann.id}
 
 
@@ -180,7 +180,7 @@ async def test_a_pause_that_is_the_only_instruction_outlasts_a_rewrite(mail, adm
     await mail.task.aenqueue("ann")
     await operating.pause(admin, await mail.state(), now_ms(), None)
     with mock.patch.object(channel_rewrite, "Scan", wraps=channel_rewrite.Scan) as scan:
-        await ChannelRewrite(mail.name, mail.queue.cluster, Random()).run(admin._require_running())
+        await ChannelRewrite(mail.name, mail.queue._cluster, Random()).run(admin._require_running())
     assert (await mail.state()).is_paused
     assert not scan.called, "only cancellations are a reason to read all jobs"
 

@@ -22,7 +22,7 @@ RETRY = {ATTEMPT_HEADER: b"2"}
 async def test_retries_run_now_and_once_while_other_jobs_keep_their_times(servers, admin, request):
     shop, calls = Shop(servers, admin, TASK_PREFIX), []
     queue = Queue(shop.name.removeprefix(TASK_PREFIX), bootstrap_servers=servers)
-    request.addfinalizer(lambda: close_senders(queue.cluster))
+    request.addfinalizer(lambda: close_senders(queue._cluster))
 
     @queue.task
     async def send(kind: str) -> None:

@@ -15,6 +15,7 @@ from minikafka.tasks import Job, Queue
 from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.tasks.formats import attempts
 from minikafka.tasks.formats.receipts import receipt_line
+from minikafka.tasks.job import repeated
 
 MAIL = "minikafka-queue.mail"
 DELAY = delay_topic_of(MAIL)
@@ -51,7 +52,7 @@ def test_a_text_is_found_although_json_escapes_it(text):
 
 def test_the_start_of_an_id_finds_its_job_unless_it_is_likely_to_mean_something_else():
     ids = "12345678".ljust(32, "9"), "abcdef".ljust(32, "0"), "7", "70"
-    jobs = [record(JOB.repeated(each, JOB.enqueued_at).envelope) for each in ids]
+    jobs = [record(repeated(JOB, each, JOB.enqueued_at).envelope) for each in ids]
 
     def found(**conditions) -> list[int]:
         return [ids.index(each.job_id) for each in find(*jobs, **conditions)]

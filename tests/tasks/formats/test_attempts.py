@@ -11,7 +11,7 @@ from traceback import format_tb
 import pytest
 
 from minikafka.client.work.handler import decision_of
-from minikafka.client.work.statistics import MAX_FAILURE_KINDS, WorkStatistics
+from minikafka.client.work.statistics import MAX_FAILURE_KINDS, WorkStatistics, count_failure
 from minikafka.tasks import Job, Pause, Postpone, QueueWorker, Retry, current_attempt
 from minikafka.tasks.formats import attempts
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
@@ -97,7 +97,7 @@ def test_the_largest_job_is_retried_with_its_error(
 def test_jobs_with_ever_new_tasks_do_not_grow_the_statistics():
     statistics = WorkStatistics()
     for number in range(MAX_FAILURE_KINDS + 10):
-        statistics.count_failure(str(number), "Retry; caused by OSError: secret", 9)
+        count_failure(statistics, str(number), "Retry; caused by OSError: secret", 9)
     assert statistics.task_failures["0", "Retry", "5+"] == 1
     assert statistics.task_failures["other", "other", "5+"] == 10
 

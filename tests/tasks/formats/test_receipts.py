@@ -14,7 +14,7 @@ WEEK = timedelta(days=7)
 
 
 def admin_of(queue: Queue) -> QueueAdmin:
-    return QueueAdmin(**queue.cluster.options, request_timeout_ms=30_000)
+    return QueueAdmin(**queue._cluster.options, request_timeout_ms=30_000)
 
 
 async def find(queue: Queue, **conditions) -> list[FoundJob]:

@@ -86,7 +86,7 @@ class Application:
         if self.is_postgres:
             self.sql("GRANT ALL ON ALL TABLES IN SCHEMA public, acme TO shop")
         self.queue = self.new_queue()
-        self.service = self.queue.outbox_service
+        self.service = self.queue._outbox_service
 
     def _enter_tenant(self) -> None:
         if self.set_up == "tenant":
@@ -124,7 +124,7 @@ class Application:
         )
 
     def drain(self) -> None:
-        while self.queue.relay.sweep():
+        while self.queue._relay.sweep():
             pass
 
     def publish(self, value, key=b"alice", topic=None, headers=None) -> str:

@@ -45,6 +45,6 @@ def app(request, servers, route, tmp_path, shared_broker, monkeypatch):
         for topic in app.queue.names.topic, app.topic:
             shared_broker.create_topic(topic, 1, configs={"max.message.bytes": "50000"})
         yield app
-        app.queue.relay.close()
-        close_senders(app.queue.cluster)
+        app.queue._relay.close()
+        close_senders(app.queue._cluster)
         app.check_rollbacks()

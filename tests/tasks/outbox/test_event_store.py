@@ -28,7 +28,7 @@ def database(tmp_path) -> Iterator[Database]:
     sa.event.listen(engine, "connect", lambda connection, _: connection.executescript(pragmas))
     outbox = Outbox(engine, sa.MetaData())
     outbox.table.create(engine)
-    with closing(outbox.service.database) as database:
+    with closing(outbox._service.database) as database:
         yield database
 
 
@@ -107,7 +107,7 @@ def test_a_relay_deletes_nothing_while_another_one_is_taking_the_lease(servers, 
     engine = sa.create_engine(servers.find(driver, tmp_path)[1], poolclass=sa.NullPool)
     outbox = Outbox(engine, sa.MetaData())
     outbox.table.create(engine)
-    with closing(outbox.service.database) as database, ThreadPoolExecutor(1) as thread:
+    with closing(outbox._service.database) as database, ThreadPoolExecutor(1) as thread:
         store = EventStore(database)
         _, held_us = store.lease()
         insert(database, 1)

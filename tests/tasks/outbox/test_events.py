@@ -146,7 +146,7 @@ def test_events_have_one_cluster_whichever_worker_sends_them(app):
     for own, expected in (None, "127.0.0.1:1"), ("127.0.0.1:2", "127.0.0.1:2"):
         outbox = Outbox(app.engine, sa.MetaData(), bootstrap_servers=own)
         Queue("elsewhere", outbox=outbox, bootstrap_servers="127.0.0.1:1")
-        assert outbox.service.cluster().servers == expected
+        assert outbox._service.cluster().servers == expected
 
 
 def check_refused_events(app, kafka, caplog, monkeypatch):

@@ -34,7 +34,7 @@ def in_outage():
 @contextmanager
 def without_database(app, *methods: str):
     failing = dict.fromkeys(methods, mock.Mock(side_effect=ConnectionError))
-    with mock.patch.multiple(app.queue.relay.store, **failing):
+    with mock.patch.multiple(app.queue._relay.store, **failing):
         yield
 
 
@@ -51,7 +51,7 @@ def test_a_sender_sends_each_job_to_its_queue_after_the_commit(app, sent):
         assert sent() == []
     block_until(lambda: not app.rows())
     assert (sent(), sent(other)) == ([1], [2])
-    close_senders(other.cluster)
+    close_senders(other._cluster)
 
 
 STEPS = st.recursive(
@@ -103,7 +103,7 @@ def test_the_jobs_that_run_are_those_whose_data_is_committed(app, sent, shared_b
         with suppress(RollBack, Died, *refusals, *DATABASE_ERRORS), sender, app.transaction():
             play(app, steps, numbers)
         if death in ("before sending", "before deleting"):
-            dying = relay.Relay(app.queue.name, app.queue.relay.database, app.queue._sender)
+            dying = relay.Relay(app.queue.name, app.queue._relay.database, app.queue._sender)
             step = "_send" if death == "before sending" else "_delete"
             with suppress(Died), mock.patch.object(dying, step, side_effect=Died):
                 dying.sweep()
@@ -137,7 +137,7 @@ def test_any_worker_relays_the_rows_of_its_queue(app):
 @both_stores
 def test_several_relays_send_each_job_once(app, sent, monkeypatch):
     def drain(_):
-        with closing(app.queue.relay):
+        with closing(app.queue._relay):
             app.drain()
 
     monkeypatch.setattr(relay, "BATCH_ROWS", 5)
@@ -152,9 +152,9 @@ def test_in_an_outage_a_sender_waits_once_and_keeps_its_rows(app, sent):
     app.leave(1, 2)
     with in_outage() as send:
         for key in app.rows():
-            app.queue.relay.hand_over([Entry(key, 1)])
+            app.queue._relay.hand_over([Entry(key, 1)])
     assert send.call_count == 1
-    assert app.queue.relay.store.hold(app.rows()[:1], relay.after_us(0), 1) == {}
+    assert app.queue._relay.store.hold(app.rows()[:1], relay.after_us(0), 1) == {}
     app.drain()
     assert sent() == [2]
     app.end_holds()
@@ -184,14 +184,14 @@ def test_after_the_kit_has_ended_an_outage_a_commit_sends_at_once(app, shared_br
         assert queues.run(app.queue).done == 1
         with app.transaction():
             app.enqueue(2)
-        assert not any(app.queue.relay.left_in_test.values())
+        assert not any(app.queue._relay.left_in_test.values())
 
 
 @both_stores
 def test_a_sweep_outlasts_the_enqueue_timeout_and_its_hold(app, sent, shared_broker, monkeypatch):
     def sweep():
-        with closing(app.queue.relay):
-            app.queue.relay.sweep()
+        with closing(app.queue._relay):
+            app.queue._relay.sweep()
 
     monkeypatch.setattr(relay, "RENEW_S", 0.02)
     app.queue._enqueue_timeout_s = 0.01
@@ -200,7 +200,7 @@ def test_a_sweep_outlasts_the_enqueue_timeout_and_its_hold(app, sent, shared_bro
     with ThreadPoolExecutor(1) as thread, ExitStack() as stack:
         shared_broker.pause()
         stack.callback(shared_broker.resume)
-        with mock.patch.object(app.queue.relay.report, "delay") as report:
+        with mock.patch.object(app.queue._relay.report, "delay") as report:
             sweeping = thread.submit(sweep)
             for _ in range(3):
                 count = report.call_count + 2
@@ -222,7 +222,7 @@ def test_a_sender_whose_clock_is_ahead_delays_no_job(app, sent):
 def test_a_batch_is_limited_in_bytes(app, monkeypatch):
     monkeypatch.setattr(relay, "BATCH_BYTES", 25_000)
     app.leave("x" * 30_000, *["x" * 10_000] * 3)
-    assert [len(app.rows()) for _ in iter(app.queue.relay.sweep, False)] == [3, 1, 0]
+    assert [len(app.rows()) for _ in iter(app.queue._relay.sweep, False)] == [3, 1, 0]
 
 
 @both_stores
@@ -235,7 +235,7 @@ def test_a_row_that_cannot_be_deleted_is_sent_once(app, sent, caplog, is_silent)
             app.drain()
     assert (sent(), len(app.rows()), len(errors(caplog))) == ([0, 1, 2], 3, 1)
     app.leave(3)
-    app.queue.relay.purge()
+    app.queue._relay.purge()
     assert len(app.rows()) == 1
 
 
@@ -285,10 +285,10 @@ def test_a_missing_table_or_permission_names_its_remedy(app, caplog):
     else:
         app.leave(1)
     app.sql("DROP TABLE minikafka_outbox")
-    remedy = app.queue.relay.database.how_to_create
+    remedy = app.queue._relay.database.how_to_create
     with pytest.raises(DATABASE_ERRORS, match=remedy):
         app.leave(1)
-    sweeper.keep_sweeping(app.queue.relay, mock.Mock(is_set=iter([False] * 3 + [True]).__next__))
+    sweeper.keep_sweeping(app.queue._relay, mock.Mock(is_set=iter([False] * 3 + [True]).__next__))
     [error] = errors(caplog)
     assert remedy in error
 

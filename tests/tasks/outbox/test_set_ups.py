@@ -39,7 +39,7 @@ ON_MYSQL = [each for each in CASES if "mysql" in each]
 def sweeping(app):
     stop = threading.Event()
     with ThreadPoolExecutor() as threads:
-        for each in app.queue.relay, app.service.new_relay():
+        for each in app.queue._relay, app.service.new_relay():
             threads.submit(sweeper.keep_sweeping, each, stop)
         try:
             yield
@@ -100,7 +100,7 @@ def test_a_forked_child_leaves_the_connection_of_the_relay_alone(app, sent):
     with ThreadPoolExecutor(1) as thread, warnings.catch_warnings(action="ignore"):
         app.leave(1)
         thread.submit(app.drain).result()
-        thread.submit(app.queue.relay.database.release).result()
+        thread.submit(app.queue._relay.database.release).result()
         gc.collect()
         if (child := os.fork()) == 0:
             gc.collect()
@@ -108,7 +108,7 @@ def test_a_forked_child_leaves_the_connection_of_the_relay_alone(app, sent):
         os.waitpid(child, 0)
         app.leave(2)
         thread.submit(app.drain).result()
-        thread.submit(app.queue.relay.close)
+        thread.submit(app.queue._relay.close)
     assert sent() == [1, 2]
 
 
@@ -235,7 +235,7 @@ def test_an_async_pool_of_psycopg_is_used_only_in_its_own_loop(app):
                 await outbox.apublish(connection, app.topic, b"1")
             await worker.run(until=lambda statistics: statistics.done)
             await until(lambda: not app.rows())
-        close_senders(task.queue.cluster)
+        close_senders(task.queue._cluster)
 
     app.wait(work())
     assert len(loops) == 1
@@ -261,7 +261,7 @@ def test_a_creator_with_one_connection_is_refused_and_keeps_its_transaction(tmp_
         task = Queue("mail", outbox=Outbox(engine, sa.MetaData())).task(print)
         with engine.connect() as connection:
             only.execute("BEGIN")
-            for call in task.using(session=connection).enqueue, task.queue.relay.sweep:
+            for call in task.using(session=connection).enqueue, task.queue._relay.sweep:
                 with pytest.raises(ValueError, match="creator"):
                     call()
             assert only.in_transaction

@@ -93,7 +93,7 @@ def test_the_kit_raises_for_rows_in_the_outer_transaction_of_a_test(
                 count_down.using(session=session).enqueue(0)
                 savepoint.rollback()
             session.commit()
-            assert not queue.relay.database.has_rows_that_never_commit(queue.names.topic)
+            assert not queue._relay.database.has_rows_that_never_commit(queue.names.topic)
             with session.begin_nested():
                 count_down.using(session=session).enqueue(0)
             outbox.publish(session, queue.name, b"")

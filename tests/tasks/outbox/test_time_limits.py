@@ -52,7 +52,7 @@ def note_returns(monkeypatch, owner, method: str) -> threading.Event:
 @contextmanager
 def working(app):
     """Run the three threads that a worker has for an outbox; yield its two relays."""
-    stop, relays = threading.Event(), (app.queue.relay, app.service.new_relay())
+    stop, relays = threading.Event(), (app.queue._relay, app.service.new_relay())
     with ThreadPoolExecutor() as threads:
         running = [threads.submit(app.service.backlog.keep_counting, stop)]
         for each in relays:
@@ -109,7 +109,7 @@ def test_a_worker_reports_silent_connections_and_continues_on_new_ones(
 @with_cases(f"session-{PSYCOPG}")
 def test_a_sender_reports_a_silent_connection(app, network, sent, monkeypatch, caplog):
     monkeypatch.setattr("minikafka.tasks.outbox.courier.IDLE_S", 3600)
-    handed_over = note_returns(monkeypatch, app.queue.relay, "hand_over")
+    handed_over = note_returns(monkeypatch, app.queue._relay, "hand_over")
     with app.transaction():
         app.enqueue(0)
     block_until(lambda: handed_over.is_set() and not app.rows())
@@ -136,7 +136,7 @@ def test_a_locked_row_leaves_no_connection_waiting(app, sent, monkeypatch):
     assert database.FROZEN_MS < database.LOCK_WAIT_MS < 1000 * connection_thread.RESPONSE_S
     monkeypatch.setattr(database, "LOCK_WAIT_MS", 50)
     app.leave(1)
-    own = app.queue.relay
+    own = app.queue._relay
     with own.database.with_time_limit(), closing(own), app.admin.connect() as operator:
         operator.exec_driver_sql("BEGIN; SELECT * FROM minikafka_outbox FOR UPDATE")
         with pytest.raises(DATABASE_ERRORS):
@@ -149,7 +149,7 @@ def test_a_locked_row_leaves_no_connection_waiting(app, sent, monkeypatch):
 
 @with_cases(f"django-{PSYCOPG}-pool")
 def test_a_relay_uses_the_pool_as_long_as_nothing_has_timed_out(app):
-    own = app.queue.relay
+    own = app.queue._relay
     with own.database.with_time_limit(), closing(own):
         assert own.database.run(lambda _: own.database._connection().pool) is not None
 
@@ -183,7 +183,7 @@ def test_a_relay_stops_renewing_its_hold_if_the_background_loop_is_blocked(monke
 def test_a_locked_table_leaves_no_connection_waiting(app, sent, monkeypatch):
     monkeypatch.setattr(database, "LOCK_WAIT_MS", 1000)
     app.leave(1)
-    own = app.queue.relay
+    own = app.queue._relay
     with own.database.with_time_limit(), closing(own), app.admin.connect() as operator:
         operator.exec_driver_sql("LOCK TABLES minikafka_outbox WRITE")
         try:
@@ -202,7 +202,7 @@ def test_a_locked_table_leaves_no_connection_waiting(app, sent, monkeypatch):
 @pytest.mark.long
 @with_cases(*(f"{kind}-{MARIADB}-read_uncommitted" for kind in ("session", "django")))
 def test_the_limit_for_tables_leaves_the_isolation_level_of_the_relay(app):
-    own = app.queue.relay
+    own = app.queue._relay
     with own.database.with_time_limit(), closing(own), suppress(RollBack), app.transaction():
         app.enqueue(1)
         assert not own.sweep()
@@ -211,7 +211,7 @@ def test_the_limit_for_tables_leaves_the_isolation_level_of_the_relay(app):
 
 @with_cases(*variants([f"session-{PSYCOPG}", f"session-{ASYNCPG}"], f"session-{ASYNCPG}"))
 def test_a_long_transaction_has_the_limit_for_each_of_its_statements(app, monkeypatch):
-    clock, own = mock.Mock(return_value=0), app.queue.relay
+    clock, own = mock.Mock(return_value=0), app.queue._relay
     monkeypatch.setattr(connection_thread, "monotonic_s", clock)
     monkeypatch.setattr(connection_thread, "RESPONSE_S", 1 / 64)
 

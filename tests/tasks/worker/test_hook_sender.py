@@ -73,7 +73,7 @@ class World(Stage):
         await self.write(*self.letters)
 
     async def write(self, *records: ProducerRecord) -> None:
-        async with Producer(**self.queue.cluster.options) as producer:
+        async with Producer(**self.queue._cluster.options) as producer:
             for each in records:
                 await producer.send(**each._asdict())
 

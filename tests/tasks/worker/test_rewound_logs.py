@@ -12,7 +12,7 @@ from minikafka import AdminClient
 from minikafka.client.copies import CopyProducer, ensure_for
 from minikafka.tasks import Job, Queue, QueueWorker
 from minikafka.tasks.sending import close_senders, queue_topic
-from minikafka.tasks.worker.upkeep import Upkeep
+from minikafka.tasks.worker._upkeep import Upkeep
 from minikafka.testing import Broker
 
 from ...support.power_failure import lose_records
@@ -83,7 +83,7 @@ def test_an_older_sender_is_not_taken_for_the_new_one_with_its_producer_id(broke
     for queue, job in zip((new, new, old), jobs, strict=True):
         queue.enqueue_many([job])
     for queue in old, new:
-        close_senders(queue.cluster)
+        close_senders(queue._cluster)
     assert [Job.parse(each.value) for each in broker.records(old.names.topic)] == jobs
 
 
@@ -126,5 +126,5 @@ async def test_a_commit_skips_no_job_that_has_the_offset_of_a_lost_one(
         async with QueueWorker(queue):
             pass  # It deletes the finished jobs when it closes, without having fetched any.
     await work_until("last")
-    await asyncio.to_thread(close_senders, queue.cluster)
+    await asyncio.to_thread(close_senders, queue._cluster)
     assert sorted(calls) == ["last", "new", "old"]

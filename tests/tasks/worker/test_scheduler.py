@@ -42,7 +42,7 @@ class Hourly:
 
     async def sent_until(self, hour: int) -> list[float]:
         hours = []
-        async with Reader(**self.queue.cluster.options) as reader:
+        async with Reader(**self.queue._cluster.options) as reader:
             scan = Scan(reader, {TopicPartition(self.queue.names.topic, 0): 0}, DEADLINE_MS)
             while hour not in hours:
                 jobs = [Job.parse(each.value) async for some in scan.new_records() for each in some]
