@@ -1,7 +1,7 @@
 """Rewriting stored lz4 batches that Java cannot read: `minikafka log recompress`.
 
-Java's clients and brokers refuse lz4 frames with linked blocks (see `protocol/compression`), which
-older versions of minikafka wrote. Only segments with such batches are rewritten. Offsets,
+A stored batch may have an lz4 frame with linked blocks, which Java's clients and brokers refuse
+(see `protocol/compression`). Only segments with such batches are rewritten. Offsets,
 timestamps, leader epochs, producer ids and sequence numbers stay the same; sizes and checksums
 change. The result depends on the batches only, so replicas stay identical if each is rewritten on
 its own node.
