@@ -343,6 +343,18 @@ def test_a_duration_can_be_set_by_java_name():
     assert options_of(Consumer, config) == {"auto_offset_reset": "by_duration:PT1.5S"}
 
 
+async def test_a_record_that_arrives_during_a_seek_to_its_time_is_not_skipped(shared_broker, topic):
+    async def look_up_and_write(time, names):
+        offsets = await look_up(time, names)
+        shared_broker.produce(topic, "new", timestamp_ms=5000)
+        return offsets
+
+    async with consumer_of(shared_broker, topic) as consumer:
+        look_up, consumer._offsets_at = consumer._offsets_at, look_up_and_write
+        await consumer.seek_to_time(5000)
+        assert (await consumer.getone()).offset == COUNT
+
+
 async def test_the_error_of_a_deserializer_has_the_bytes_of_its_record(shared_broker):
     shared_broker.produce("forwarded", b"no number", b"7", headers={"trace": b"1"})
     options = {"key_deserializer": int, "value_deserializer": int}

@@ -86,6 +86,16 @@ async def test_latest_skips_no_record_of_the_new_topic(topic, kind):
         assert await consumer.getmany(10) == {}
 
 
+async def test_a_third_topic_of_that_name_does_not_get_the_position_of_the_first(topic):
+    await topic.create(OLD)
+    async with topic.consumer("no group") as consumer:
+        assert await values_of(consumer, 3) == OLD
+        for _ in range(2):
+            await topic.create_again(NEW)
+            for value in NEW:
+                assert await values_of(consumer, 1) == [value]
+
+
 async def test_a_transaction_with_offsets_of_the_old_topic_fails(topic, naming):
     await topic.create(OLD)
     producer = Producer(bootstrap_servers=topic.servers, transactional_id=topic.name)

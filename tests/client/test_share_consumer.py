@@ -21,7 +21,7 @@ from minikafka import (
 )
 from minikafka.testing.broker import Broker
 
-from ..support.waiting import DEADLINE_MS, DEADLINE_S, until
+from ..support.waiting import DEADLINE_MS, DEADLINE_S, block_until, until
 from .shared_topic import Queue, summary, take
 
 
@@ -219,14 +219,17 @@ def test_a_blocking_deserializer_that_raises_accepts_no_record(servers, read, er
             return [member.getone()]
         return [each for records in member.getmany(100, 3).values() for each in records]
 
+    def has_taken_all() -> bool:
+        try:
+            records.extend(take_some())
+        except (KeyboardInterrupt, DeserializationError) as caught:
+            errors.append(caught)
+        return len(records) >= 5
+
     queue, threads, records, errors = asyncio.run(Queue(servers).create()), [], [], []
     asyncio.run(queue.write(range(5)))
     with queue.member(sync.ShareConsumer, value_deserializer=deserialize) as member:
-        while len(records) < 5:
-            try:
-                records += take_some()
-            except (KeyboardInterrupt, DeserializationError) as caught:
-                errors.append(caught)
+        block_until(has_taken_all)
         member.acknowledge(records[-1], "reject")
         assert member.commit() == {}
     assert sorted(each.value for each in records) == list(range(5))

@@ -138,6 +138,10 @@ def test_plain_json_arrives_converted_unless_it_has_the_type(annotation, value, 
     assert result_of(task, value) == result_of(task, value=value) == arrived
 
 
+def test_a_worker_whose_annotation_has_lost_the_plain_type_converts_the_argument():
+    assert task_for(UUID).queue.call(task_for(UUID | str).job(str(ID))) == ID
+
+
 def test_the_metadata_of_another_job_does_not_prevent_a_conversion():
     task = task_for(UUID | str)
     assert result_of(task.using(metadata=task.job(str(ID)).metadata), ID) == ID

@@ -5,7 +5,9 @@ from datetime import timedelta
 import pytest
 
 from minikafka import ConfigResource, Consumer, ErrorCode, KafkaError, Worker
+from minikafka.client.administration import side_topics
 from minikafka.client.administration.side_topics import durable_configs
+from minikafka.client.administration.topics import NewTopic, create_topics
 from minikafka.sync import AdminClient
 from minikafka.tasks import Job, Queue, QueueWorker
 from minikafka.testing import Cluster, Queues
@@ -99,6 +101,19 @@ def test_the_first_job_lifts_an_inherited_limit_also_after_the_topic_is_replaced
         admin.delete_topics([queue.names.topic])
     shared_broker.create_topic(queue.names.topic, 2)
     block_until(is_lifted)
+
+
+def test_the_first_job_lifts_the_limit_if_a_reader_has_just_created_the_topic(
+    queue, shared_broker, monkeypatch
+):
+    async def create_too_late(network, topic, timeout_ms):
+        await create_topics(network, [NewTopic(topic.name, 1, 1)], timeout_ms, False)
+        await create(network, topic, timeout_ms)
+
+    create = side_topics._create
+    monkeypatch.setattr(side_topics, "_create", create_too_late)
+    queue.enqueue_many([Job.create("note")])
+    assert retention_of(shared_broker, queue.names.topic) == "-1"
 
 
 def test_a_sender_that_may_not_lift_the_limit_says_so_and_sends(queue, shared_broker, caplog):

@@ -22,7 +22,9 @@ def test_a_broker_that_leads_again_does_not_confirm_its_earlier_epoch():
         await nodes.admin.elect_leaders(PREFERRED)
         await nodes.checks()
         await network.refresh(5000)
-        assert await still_leads(network, orders, 1, nodes.replica(1).leader_epoch)
-        assert not await still_leads(network, orders, 1, first_epoch)
+        epoch = nodes.replica(1).leader_epoch
+        assert await still_leads(network, orders, 1, epoch)
+        for earlier in (first_epoch, epoch - 1):
+            assert not await still_leads(network, orders, 1, earlier)
 
     ThreeNodes().run(test)

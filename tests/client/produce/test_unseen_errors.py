@@ -64,6 +64,19 @@ def test_the_first_error_counts_whenever_its_batch_is_freed():
     assert count_in(raised.value) == 201
 
 
+def test_an_error_that_was_seen_in_a_split_batch_hides_no_other():
+    unseen, batch = UnseenErrors(), BatchDelivery("t", 0)
+    batch.timestamps.extend(range(2))
+    parts = batch.split([1, 1])
+    for name, part in zip(["first", "second"], parts, strict=True):
+        part.fail(KafkaError(name))
+        unseen.add(part)
+    Delivery(batch, 1).exception()
+    with pytest.raises(KafkaError, match="first") as raised:
+        unseen.raise_first()
+    assert count_in(raised.value) == 1
+
+
 async def test_the_end_of_async_with_raises_the_first_error(options, topic):
     producer = await minikafka.Producer(**options).start()
     await producer.send_many(topic, [b"1", b"2", b"3"])
