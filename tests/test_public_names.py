@@ -21,7 +21,7 @@ MODULES = ("", ".errors", ".serializers", ".sync", ".tasks", ".testing")
 PROTOCOL_METHODS = ("__aenter__", "__aiter__", "__enter__", "__getitem__", "__init__", "__iter__")
 PLUMBING = {
     *INTERNAL,
-    *("asyncio_client", "background", "Cluster.security_files"),
+    *("Cluster.security_files"),
     *("HandlerFailed.decision", "Snapshot.owner"),
 }
 """Members that only the library itself uses."""

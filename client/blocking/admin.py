@@ -15,8 +15,8 @@ class AdminClient:
 
     @same_options(admin.AdminClient)
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.asyncio_client = admin.AdminClient(*args, **kwargs)
-        self.background = background_loop()
+        self._asyncio_client = admin.AdminClient(*args, **kwargs)
+        self._background = background_loop()
 
     @classmethod
     def from_config(cls, config: Mapping[str, object]) -> Self:
@@ -77,10 +77,10 @@ class DeadLetterTopic:
 
     @same_options(dead_letters.DeadLetterTopic)
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.asyncio_client = dead_letters.DeadLetterTopic(*args, **kwargs)
+        self._asyncio_client = dead_letters.DeadLetterTopic(*args, **kwargs)
 
     @property
-    def background(self) -> BackgroundLoop:
+    def _background(self) -> BackgroundLoop:
         """The loop of the calling process: without connections, the object survives a fork."""
         return background_loop()
 

@@ -16,8 +16,8 @@ class Cluster:
 
     @same_options(cluster.Cluster)
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.asyncio_client = cluster.Cluster(*args, **kwargs)
-        self.background = background_loop()
+        self._asyncio_client = cluster.Cluster(*args, **kwargs)
+        self._background = background_loop()
 
     @classmethod
     def from_config(cls, config: Mapping[str, object]) -> Self:
@@ -35,19 +35,19 @@ class Cluster:
     @property
     def id(self) -> str | None:
         """The cluster's id; None if the broker does not send it."""
-        return self.asyncio_client.id
+        return self._asyncio_client.id
 
     @property
     def brokers(self) -> "tuple[Broker, ...]":
         """The live brokers, in order of id."""
-        views = self.asyncio_client.brokers
-        return tuple(Broker(each.id, each.running, self.background) for each in views)
+        views = self._asyncio_client.brokers
+        return tuple(Broker(each.id, each.running, self._background) for each in views)
 
     @property
     def topics(self) -> "Topics[Topic]":
         """All topics, including internal ones."""
-        topics = self.asyncio_client.topics.items()
-        return Topics((name, Topic(view, self.background)) for name, view in topics)
+        topics = self._asyncio_client.topics.items()
+        return Topics((name, Topic(view, self._background)) for name, view in topics)
 
     refresh = blocking(cluster.Cluster.refresh)
     offsets = blocking(cluster.Cluster.offsets)
@@ -97,41 +97,41 @@ class Partition:
 
     def __init__(self, view: cluster.Partition, background: "BackgroundLoop") -> None:
         """Created by a Topic."""
-        self.asyncio_client = view
-        self.background = background
+        self._asyncio_client = view
+        self._background = background
 
     def __repr__(self) -> str:
-        return repr(self.asyncio_client)
+        return repr(self._asyncio_client)
 
     @property
     def topic(self) -> str:
         """The name of the topic."""
-        return self.asyncio_client.topic
+        return self._asyncio_client.topic
 
     @property
     def index(self) -> int:
         """The index of the partition in its topic."""
-        return self.asyncio_client.index
+        return self._asyncio_client.index
 
     @property
     def leader(self) -> int | None:
         """The id of the leader; None if there is none."""
-        return self.asyncio_client.leader
+        return self._asyncio_client.leader
 
     @property
     def leader_epoch(self) -> int:
         """The number of leader changes so far; -1 if the broker does not send it."""
-        return self.asyncio_client.leader_epoch
+        return self._asyncio_client.leader_epoch
 
     @property
     def replicas(self) -> tuple[int, ...]:
         """The ids of the brokers with a replica, including those that still have to create it."""
-        return self.asyncio_client.replicas
+        return self._asyncio_client.replicas
 
     @property
     def in_sync_replicas(self) -> tuple[int, ...]:
         """The ids of the brokers whose replicas have all acknowledged records."""
-        return self.asyncio_client.in_sync_replicas
+        return self._asyncio_client.in_sync_replicas
 
     offsets = blocking(cluster.Partition.offsets)
     segments = blocking(cluster.Partition.segments)
@@ -163,11 +163,11 @@ class Replica(Partition):
 
     def offsets(self, replica: int | None = None) -> cluster.PartitionOffsets:
         """Return the offsets of this replica, or of the one on another broker."""
-        return self.background.run(self._replica.offsets(replica))
+        return self._background.run(self._replica.offsets(replica))
 
     def segments(self, replica: int | None = None) -> tuple[cluster.Segment, ...]:
         """Return the segments of this replica, or of the one on another broker, in order."""
-        return self.background.run(self._replica.segments(replica))
+        return self._background.run(self._replica.segments(replica))
 
 
 class BrokerTopic(Topic):
@@ -194,10 +194,10 @@ class BrokerTopic(Topic):
 class Broker(cluster.Broker):
     """A live broker, with its advertised address and its topics."""
 
-    background: BackgroundLoop = field(repr=False, compare=False)
+    _background: BackgroundLoop = field(repr=False, compare=False)
 
     @property
     def topics(self) -> Topics[BrokerTopic]:  # pyright: ignore[reportIncompatibleMethodOverride]
         """The topics of which this broker stores a partition, including internal ones."""
         views = cluster.Broker(self.id, self.running).topics.items()
-        return StoredTopics((name, BrokerTopic(view, self.background)) for name, view in views)
+        return StoredTopics((name, BrokerTopic(view, self._background)) for name, view in views)

@@ -66,10 +66,10 @@ class Consumer(Generic[Key, Value]):
 
     @same_options(consumer.Consumer[Key, Value])
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.asyncio_client = LendingConsumer(*args, **kwargs)
-        self.background = background_loop()
-        self._deserialize = self.asyncio_client.deserialize
-        self._turn = Turn(self.asyncio_client.timeout_ms)
+        self._asyncio_client = LendingConsumer(*args, **kwargs)
+        self._background = background_loop()
+        self._deserialize = self._asyncio_client.deserialize
+        self._turn = Turn(self._asyncio_client.timeout_ms)
         self._untaken: tuple[ConsumerRecord, ConsumerRecord] | None = None
         """A record whose offer ended while it was being deserialized, and the result of that."""
 
@@ -99,7 +99,7 @@ class Consumer(Generic[Key, Value]):
 
     def getone(self, timeout_ms: int | None = None) -> ConsumerRecord[Key, Value]:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
-        offer = self.asyncio_client.offer
+        offer = self._asyncio_client.offer
         try:
             if offer is None or monotonic_s() >= offer.until_s or os.getpid() != offer.process_id:
                 record = None
@@ -110,7 +110,7 @@ class Consumer(Generic[Key, Value]):
         except BaseException:
             # After Ctrl-C here, `close` has to commit, as it does after an interrupted wait.
             with contextlib.suppress(ClientNotRunning, RuntimeError):  # from `check_caller`
-                self.background.run(self.asyncio_client.note_interrupted_read())
+                self._background.run(self._asyncio_client.note_interrupted_read())
             raise
         return self._getone_of_new_offer(timeout_ms) if record is None else record
 
@@ -122,8 +122,8 @@ class Consumer(Generic[Key, Value]):
         Returns at most `max_records`, by default max_poll_records. The dict is empty if no records
         arrive.
         """
-        wrapped = self.asyncio_client
-        batches = self.background.run(wrapped.getmany(timeout_ms, max_records), wrapped.put_back)
+        wrapped = self._asyncio_client
+        batches = self._background.run(wrapped.getmany(timeout_ms, max_records), wrapped.put_back)
         if not batches or self._deserialize is None:
             return batches
         try:
@@ -174,10 +174,10 @@ class Consumer(Generic[Key, Value]):
     partitions_for_topic = blocking(consumer.Consumer.partitions_for_topic)
 
     def _getone_of_new_offer(self, timeout_ms: int | None) -> ConsumerRecord:
-        wrapped, began_s = self.asyncio_client, monotonic_s()
+        wrapped, began_s = self._asyncio_client, monotonic_s()
         timeout_ms = wrapped.timeout_ms if timeout_ms is None else timeout_ms
         while True:  # Another thread may take the records, or the loop may withdraw them.
-            self.background.run(wrapped.lend(timeout_ms, int((monotonic_s() - began_s) * 1000)))
+            self._background.run(wrapped.lend(timeout_ms, int((monotonic_s() - began_s) * 1000)))
             record = wrapped.offer and self._turn.run(self._take, wrapped.offer)
             if record is not None:
                 return record
@@ -196,7 +196,7 @@ class Consumer(Generic[Key, Value]):
                 untaken = self._untaken
                 record = untaken[1] if untaken and untaken[0] is raw else self._deserialize(raw)
             except DeserializationError as error:
-                self.background.run(self.asyncio_client.stop_loan(offer.loan, error))
+                self._background.run(self._asyncio_client.stop_loan(offer.loan, error))
                 raise
         # Not `next`, which is a call. Without the GIL, only the loop can take a record atomically.
         for taken in offer.records if _HAS_GIL else self._take_in_loop(offer):
@@ -210,9 +210,9 @@ class Consumer(Generic[Key, Value]):
             return list(islice(offer.records, 1))
 
         def undo(records: list[ConsumerRecord]) -> None:
-            self.asyncio_client.put_back({TopicPartition(*each[:2]): [each] for each in records})
+            self._asyncio_client.put_back({TopicPartition(*each[:2]): [each] for each in records})
 
-        return self.background.run(take(), undo)
+        return self._background.run(take(), undo)
 
     def _deserialize_all(self, deserialize: RecordDeserializer, batches: _Batches) -> _Batches:
         """Return the records up to the first error in each partition; without any, raise it."""
@@ -228,7 +228,7 @@ class Consumer(Generic[Key, Value]):
             if records:
                 done[name] = records
         if errors:
-            self.background.run(self.asyncio_client.stop_batches(errors, bool(done)))
+            self._background.run(self._asyncio_client.stop_batches(errors, bool(done)))
         if not done:
             raise errors[0]
         return done

@@ -68,9 +68,9 @@ class Producer(Generic[Key, Value]):
 
     @same_options(producer.Producer[Key, Value])
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.asyncio_client = PostingProducer(*args, **kwargs)
-        self.background = background_loop()
-        self._turn = threading.RLock() if self.asyncio_client.has_functions else None
+        self._asyncio_client = PostingProducer(*args, **kwargs)
+        self._background = background_loop()
+        self._turn = threading.RLock() if self._asyncio_client.has_functions else None
         """Held while the program's functions run; a logging or signal handler may send again.
 
         A consumer's `Turn` would not do: it polls, and this one is held while the buffer is full.
@@ -91,7 +91,7 @@ class Producer(Generic[Key, Value]):
 
     def close(self, timeout: float | None = None) -> None:
         """Deliver all sent records, then close; see `minikafka.Producer.close` for the errors."""
-        self._close(timeout, sys.exception() is None and not self.background.is_at_exit)
+        self._close(timeout, sys.exception() is None and not self._background.is_at_exit)
 
     def send(
         self,
@@ -109,8 +109,8 @@ class Producer(Generic[Key, Value]):
         ValueError for an unknown partition.
         """
         future = self._send((topic, value, key, headers, partition, timestamp_ms))
-        if self.background.is_green:  # The loop runs only while its callers wait.
-            self.background.run(self.asyncio_client.take_posted())
+        if self._background.is_green:  # The loop runs only while its callers wait.
+            self._background.run(self._asyncio_client.take_posted())
         return future
 
     def send_and_wait(
@@ -124,7 +124,7 @@ class Producer(Generic[Key, Value]):
     ) -> RecordMetadata:
         """Send a record and wait until it is written; raises its error."""
         future = self._send((topic, value, key, headers, partition, timestamp_ms), is_quiet=True)
-        return self.background.run(self.asyncio_client.result_of(future))
+        return self._background.run(self._asyncio_client.result_of(future))
 
     def send_many(
         self,
@@ -138,8 +138,8 @@ class Producer(Generic[Key, Value]):
         """Send values in order, and return their futures; see `minikafka.Producer.send_many`."""
         records = producer.many_arguments(topic, list(values), key, partition, keys)
         futures: list[Future[RecordMetadata]] = [self._send(each) for each in records]
-        if self.background.is_green:
-            self.background.run(self.asyncio_client.take_posted())
+        if self._background.is_green:
+            self._background.run(self._asyncio_client.take_posted())
         return futures
 
     def send_later(
@@ -157,14 +157,14 @@ class Producer(Generic[Key, Value]):
 
         The future gives its position in the delay topic. See `minikafka.Producer.send_later`.
         """
-        client = self.asyncio_client
+        client = self._asyncio_client
         due_ms, now_ms = times_ms = client.due_time(delay_s, at)
         if due_ms <= now_ms:
             return self.send(topic, value, key, headers, partition)
 
         def append(known: TopicInfo, value: Any, future: RecordFuture) -> RecordFuture:
             prepared = client.prepare(known, value, key, partition)
-            self.background.run(client.append_later(known, prepared, headers, times_ms, future))
+            self._background.run(client.append_later(known, prepared, headers, times_ms, future))
             return future
 
         return self._in_turn(append, self._topic_for(topic, partition), value, self._new_future())
@@ -188,13 +188,13 @@ class Producer(Generic[Key, Value]):
         # The stack knows whether the block is open, even if Ctrl-C has interrupted a call.
         block = contextlib.AsyncExitStack()
         try:
-            self.background.run(block.enter_async_context(self.asyncio_client.transaction()))
+            self._background.run(block.enter_async_context(self._asyncio_client.transaction()))
             yield
-            self.background.run(block.aclose())
+            self._background.run(block.aclose())
         except BaseException as error:
-            self.background.run(block.__aexit__(type(error), error, error.__traceback__))
+            self._background.run(block.__aexit__(type(error), error, error.__traceback__))
             raise
-        self.background.wait_for_callbacks()
+        self._background.wait_for_callbacks()
 
     def _send(self, arguments: producer.Arguments, is_quiet: bool = False) -> RecordFuture:
         known = self._topic_for(arguments[0], arguments[4])
@@ -202,14 +202,14 @@ class Producer(Generic[Key, Value]):
 
     def _topic_for(self, topic: str, partition: int | None) -> TopicInfo:
         """Return the topic of a record; raises the reason why the producer cannot accept it."""
-        self.background.check_caller()
-        client = self.asyncio_client
+        self._background.check_caller()
+        client = self._asyncio_client
         known = client.mailbox and client.mailbox.topic(topic, partition)
-        return known or self.background.run(client.topic_for(topic, partition))
+        return known or self._background.run(client.topic_for(topic, partition))
 
     def _new_future(self, is_quiet: bool = False) -> RecordFuture:
         """Return a future, after a wait for callbacks that have fallen behind."""
-        background = self.background
+        background = self._background
         if background.callbacks.is_full:
             background.wait_for_callbacks()
         future = RecordFuture(background)
@@ -235,7 +235,7 @@ class Producer(Generic[Key, Value]):
                 pass  # This thread has not got the lock.
 
     def _wait_for(self, turn: "threading.RLock") -> None:
-        limit_ms = self.asyncio_client.max_block_ms
+        limit_ms = self._asyncio_client.max_block_ms
         if not turn.acquire(True, min(limit_ms / 1000, threading.TIMEOUT_MAX)):
             raise KafkaTimeout(
                 f"another thread has been in `send` for max_block_ms={limit_ms}: the buffer is "
@@ -246,12 +246,12 @@ class Producer(Generic[Key, Value]):
         self, known: TopicInfo, arguments: producer.Arguments, future: RecordFuture
     ) -> RecordFuture:
         """Encode a record and pass it on, so that records keep the order of their serializers."""
-        client = self.asyncio_client
+        client = self._asyncio_client
         record, mailbox = client.encode(known, arguments, future), client.mailbox
         if mailbox is None or not mailbox.post(record):
-            self.background.run(client.append(record))
+            self._background.run(client.append(record))
         elif client.has_transactions and (mailbox.may_refuse or future.refusal):
-            self.background.run(client.take_posted())  # Another thread is ending the transaction.
+            self._background.run(client.take_posted())  # Another thread is ending the transaction.
             if future.refusal is not None:
                 raise future.refusal
         return future

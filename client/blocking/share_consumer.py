@@ -74,8 +74,8 @@ class ShareConsumer(Generic[Key, Value]):
 
     @same_options(share_consumer.ShareConsumer[Key, Value])
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.asyncio_client = _AsyncioShareConsumer(*args, **kwargs)
-        self.background = background_loop()
+        self._asyncio_client = _AsyncioShareConsumer(*args, **kwargs)
+        self._background = background_loop()
 
     @classmethod
     def from_config(cls, config: Mapping[str, object], *topics: str) -> Self:
@@ -106,9 +106,9 @@ class ShareConsumer(Generic[Key, Value]):
         Returns at most `max_records`, by default max_poll_records. The dict is empty if no records
         arrive.
         """
-        wrapped = self.asyncio_client
+        wrapped = self._asyncio_client
         call = wrapped.getmany_for(wrapped.taker(), timeout_ms, max_records)
-        batches = self.background.run(call, lambda raw: wrapped.release(chain(*raw.values())))
+        batches = self._background.run(call, lambda raw: wrapped.release(chain(*raw.values())))
         if not batches or not wrapped.has_deserializers:
             return batches
         try:
@@ -128,12 +128,12 @@ class ShareConsumer(Generic[Key, Value]):
 
         Returns an error for each partition in which one has failed since the last commit.
         """
-        return self.background.run(self.asyncio_client.commit_for(self.asyncio_client.taker()))
+        return self._background.run(self._asyncio_client.commit_for(self._asyncio_client.taker()))
 
     @property
     def lock_timeout_ms(self) -> int | None:
         """How long the group locks a record; None before the first fetch."""
-        return self.asyncio_client.lock_timeout_ms
+        return self._asyncio_client.lock_timeout_ms
 
     subscribe = in_loop(share_consumer.ShareConsumer.subscribe)
     subscription = in_loop(share_consumer.ShareConsumer.subscription)
@@ -141,9 +141,9 @@ class ShareConsumer(Generic[Key, Value]):
     holds = in_loop(share_consumer.ShareConsumer.holds)
 
     def _getone(self, timeout_ms: int | None, loop: object) -> ShareRecord:
-        wrapped = self.asyncio_client
+        wrapped = self._asyncio_client
         call = wrapped.getone_for(wrapped.taker(), timeout_ms, loop)
-        raw = self.background.run(call, lambda raw: wrapped.release([raw]))
+        raw = self._background.run(call, lambda raw: wrapped.release([raw]))
         if not wrapped.has_deserializers:
             return raw
         try:
@@ -162,7 +162,7 @@ class ShareConsumer(Generic[Key, Value]):
         for name, raws in batches.items():
             for raw in raws:
                 try:
-                    record = self.asyncio_client.deserialized(raw)
+                    record = self._asyncio_client.deserialized(raw)
                 except Exception as cause:  # noqa: BLE001 - a user's function may raise anything
                     failed.append(raw)
                     errors.append(error_of(raw, cause))
@@ -170,7 +170,7 @@ class ShareConsumer(Generic[Key, Value]):
                     done.setdefault(name, []).append(record)
         if failed:
             later = errors if done else errors[1:]
-            self.background.run(self.asyncio_client.release_undecodable(failed, later))
+            self._background.run(self._asyncio_client.release_undecodable(failed, later))
         if not done:
             raise errors[0]
         return done

@@ -1,5 +1,7 @@
 """Converts the methods of the asyncio clients to methods that block."""
 
+# pyright: reportPrivateUsage=false
+
 import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, get_origin
@@ -15,11 +17,11 @@ Wrapped = TypeVar("Wrapped", covariant=True)
 class BlockingClient(Protocol[Wrapped]):
     """A blocking client: it wraps an object that runs in the background loop."""
 
-    background: BackgroundLoop
+    _background: BackgroundLoop
     """The background loop of the wrapped object."""
 
     @property
-    def asyncio_client(self) -> Wrapped:
+    def _asyncio_client(self) -> Wrapped:
         """The wrapped object; only the thread of the background loop uses it."""
         ...
 
@@ -34,7 +36,7 @@ def blocking(
 
     @functools.wraps(method)
     def run(client: BlockingClient[Wrapped], *args: P.args, **kwargs: P.kwargs) -> Result:
-        return client.background.run(method(client.asyncio_client, *args, **kwargs))
+        return client._background.run(method(client._asyncio_client, *args, **kwargs))
 
     return run
 
@@ -57,12 +59,12 @@ def iterating(
 
     @functools.wraps(method)
     def run(client: BlockingClient[Wrapped], *args: P.args, **kwargs: P.kwargs) -> Iterator[Result]:
-        values = method(client.asyncio_client, *args, **kwargs)
+        values = method(client._asyncio_client, *args, **kwargs)
 
         async def take() -> Result | None:
             return await anext(values, None)
 
-        while (value := client.background.run(take())) is not None:
+        while (value := client._background.run(take())) is not None:
             yield value
 
     return run
@@ -76,8 +78,8 @@ def starting(
     @functools.wraps(method)
     def start(client: Starting) -> Starting:
         background = background_loop()
-        background.run(method(client.asyncio_client))
-        client.background = background
+        background.run(method(client._asyncio_client))
+        client._background = background
         return client
 
     return start
@@ -94,9 +96,9 @@ def delivering(
         try:
             call(client, *args, **kwargs)
         except KafkaError:
-            client.background.wait_for_callbacks()
+            client._background.wait_for_callbacks()
             raise
-        client.background.wait_for_callbacks()
+        client._background.wait_for_callbacks()
 
     return run
 
@@ -112,7 +114,7 @@ def finishing(
         try:
             call(client, *args, **kwargs)
         except ClientNotRunning:
-            if not client.background.is_over:
+            if not client._background.is_over:
                 raise
 
     return run

@@ -107,14 +107,14 @@ class Run:
             self.read(self.first)
         while True:
             name = self.read(self.first)
-            state = self.first.asyncio_client._subscription.partitions.get(name)
+            state = self.first._asyncio_client._subscription.partitions.get(name)
             if state and length_hint(getattr(state.decoding, "rest", ())):
                 return name
 
     def interrupt(self, _: TopicPartition) -> None:
         """Interrupt a read by a signal; with gevent, half of the time by ending its wait."""
         count = self.counts["interrupted reads"]
-        ends_wait = self.first.background.is_green and self.random.random() < 0.5
+        ends_wait = self.first._background.is_green and self.random.random() < 0.5
         while self.counts["interrupted reads"] == count:
             delay_s = 10 ** self.random.uniform(-5.5, -3)
             if ends_wait:

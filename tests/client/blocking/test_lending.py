@@ -74,7 +74,7 @@ def reading(broker, name: TopicPartition, **options: object) -> Iterator[Consume
     """Yield a consumer that has handed out TAKEN records, the last one without the loop."""
     with consumer_of(broker, name, **options) as consumer:
         assert [consumer.getone().offset for _ in range(2)] == [0, 1]
-        with mock.patch.object(consumer.asyncio_client, "lend", None):
+        with mock.patch.object(consumer._asyncio_client, "lend", None):
             assert consumer.getone().offset == 2
         yield consumer
 
@@ -138,7 +138,7 @@ def test_an_error_at_the_end_of_a_loan_does_not_wait_for_other_partitions(shared
 def test_a_read_after_the_time_of_an_offer_lets_the_loop_run(shared_broker, name, monkeypatch):
     monkeypatch.setattr(lending, "OFFER_S", 0)
     with consumer_of(shared_broker, name, group_id=None) as consumer:
-        wrapped = consumer.asyncio_client
+        wrapped = consumer._asyncio_client
         with mock.patch.object(wrapped, "lend", wraps=wrapped.lend) as in_loop:
             assert [consumer.getone().offset for _ in range(TAKEN)] == list(range(TAKEN))
         assert in_loop.call_count == TAKEN
@@ -262,7 +262,7 @@ def test_without_the_gil_the_loop_takes_each_record(shared_broker, name, monkeyp
 
 def test_a_record_after_an_interrupted_read_does_not_count_as_processed(shared_broker, name):
     with contextlib.suppress(ZeroDivisionError), reading(shared_broker, name) as consumer:
-        consumer.asyncio_client.put_back(consumer.getmany(0, 0))
+        consumer._asyncio_client.put_back(consumer.getmany(0, 0))
         consumer.getone()
         raise ZeroDivisionError
     with consumer:

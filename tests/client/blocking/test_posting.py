@@ -83,8 +83,8 @@ def values_of(broker: ScriptedBroker) -> list[bytes]:
 
 def can_post(producer: Producer) -> bool:
     """Return whether a small record could be posted."""
-    content, future = encode_content(None, b"v", ()), RecordFuture(producer.background)
-    return producer.asyncio_client.mailbox.post((0, content, "t", 0, future))
+    content, future = encode_content(None, b"v", ()), RecordFuture(producer._background)
+    return producer._asyncio_client.mailbox.post((0, content, "t", 0, future))
 
 
 def test_send_returns_without_the_loop_and_keeps_the_record_as_it_was(leader):
@@ -173,7 +173,7 @@ def test_the_wait_for_the_serializer_of_another_thread_has_a_limit(leader):
     with producer_of(leader, value_serializer=serialize) as producer, ThreadPoolExecutor(1) as pool:
         first = pool.submit(producer.send, "t", b"0")
         assert began.wait(DEADLINE_S)
-        producer.asyncio_client._max_block_ms = 1
+        producer._asyncio_client._max_block_ms = 1
         with pytest.raises(KafkaTimeout, match="another thread"):
             producer.send("t", b"refused")
         producer.flush()
@@ -194,7 +194,7 @@ def test_a_record_that_is_posted_while_the_loop_takes_others_stays_counted(leade
         producer.send("t", b"v")
         block_until(lambda: posting.room_for is not post_meanwhile)
         producer.flush()
-        assert producer.asyncio_client.mailbox._size_bytes == 0
+        assert producer._asyncio_client.mailbox._size_bytes == 0
 
 
 def test_an_interrupted_serializer_sends_nothing_and_leaves_the_turn_to_others(leader):
@@ -212,7 +212,7 @@ def test_an_interrupted_serializer_sends_nothing_and_leaves_the_turn_to_others(l
 
 def test_many_records_share_one_wake_up(leader):
     with producer_of(leader) as producer:
-        mailbox, wake_ups = producer.asyncio_client.mailbox, []
+        mailbox, wake_ups = producer._asyncio_client.mailbox, []
         take = mailbox.take
         mailbox.take = lambda: (wake_ups.append(len(mailbox._records)), take())
         with paused_loop():
@@ -304,13 +304,13 @@ def test_send_itself_raises_for_an_invalid_record(leader, record, error):
 
 def test_a_record_for_an_unknown_partition_is_not_posted(leader):
     with producer_of(leader) as producer:
-        assert producer.asyncio_client.mailbox.topic("t", 1) is None
+        assert producer._asyncio_client.mailbox.topic("t", 1) is None
 
 
 def test_a_full_buffer_stops_send_at_the_same_record_as_without_posting(leader):
     leader.handlers[PRODUCE] = lambda _: SILENCE
     with producer_of(leader, buffer_memory_bytes=100_000) as producer:
-        producer.asyncio_client._max_block_ms = 1  # only now, since it also limits the metadata
+        producer._asyncio_client._max_block_ms = 1  # only now, since it also limits the metadata
         for _ in range(9):
             producer.send("t", bytes(10_000))
         with pytest.raises(KafkaTimeout):
@@ -324,7 +324,7 @@ def test_a_small_record_does_not_overtake_one_that_waits_for_memory(leader):
     with ThreadPoolExecutor(1) as pool, producer_of(leader, buffer_memory_bytes=10**5) as producer:
         producer.send("t", bytes(60_000))
         pool.submit(producer.send, "t", bytes(60_000))
-        block_until(lambda: producer.asyncio_client._running.waiting)
+        block_until(lambda: producer._asyncio_client._running.waiting)
         is_posted = can_post(producer)
         with pytest.raises(KafkaTimeout):
             producer.close(timeout=0)
@@ -343,8 +343,8 @@ def test_only_a_limited_number_of_records_wait_for_the_loop(leader):
 
 def test_send_waits_for_a_loop_that_runs_only_while_its_callers_wait(leader, monkeypatch):
     with producer_of(leader) as producer:
-        monkeypatch.setattr(producer.background, "is_green", True)
-        producer.asyncio_client.mailbox._is_announced = True  # Only a wait lets the loop take it.
+        monkeypatch.setattr(producer._background, "is_green", True)
+        producer._asyncio_client.mailbox._is_announced = True  # Only a wait lets the loop take it.
         future = producer.send("t", b"v")
         assert future.batch is not None
     assert future.result().offset == 50
@@ -352,7 +352,7 @@ def test_send_waits_for_a_loop_that_runs_only_while_its_callers_wait(leader, mon
 
 def test_a_posted_record_is_sent_although_another_thread_has_taken_its_room(leader):
     with producer_of(leader, buffer_memory_bytes=100_000) as producer, paused_loop():
-        running = producer.asyncio_client._running
+        running = producer._asyncio_client._running
         fill = partial(running.append, "t", 0, 0, None, bytes(99_900), (), running.now_ms)
         background_loop().loop.call_soon_threadsafe(fill)
         producer.send("t", bytes(1000))
@@ -364,7 +364,7 @@ def test_a_posted_record_fails_like_a_buffered_one_if_the_producer_stops(leader,
     fatal = KafkaError.of(ErrorCode.INVALID_PRODUCER_EPOCH)
     with Producer(bootstrap_servers=leader.bootstrap_servers, linger_ms=80_000) as producer:
         buffered = producer.send("t", b"0")
-        sender = producer.asyncio_client._running.sender
+        sender = producer._asyncio_client._running.sender
         with paused_loop():
             stop = sender.close if is_closed else partial(sender._stop_for_good, fatal)
             background_loop().loop.call_soon_threadsafe(stop)
@@ -484,7 +484,7 @@ def test_a_record_that_is_posted_at_a_fork_is_written_once_at_the_parents_exit(s
         producer.send("posted-fork", b"v")
         producer.flush()
         may_continue = threading.Event()
-        producer.background.loop.call_soon_threadsafe(may_continue.wait)
+        producer._background.loop.call_soon_threadsafe(may_continue.wait)
         future = producer.send("posted-fork", b"v")
         future.add_done_callback(lambda _: print(future.result().offset))
         if not (child := os.fork()):

@@ -77,7 +77,7 @@ def test_a_new_group_gets_the_records_since_its_start(shared_broker, topic, opti
 def test_a_later_subscription_gets_the_records_since_then(shared_broker, topic, options):
     with Consumer(**options) as consumer:
         consumer.subscribe([topic])
-        first = consumer.asyncio_client._running.fetcher.positions.first_assignment
+        first = consumer._asyncio_client._running.fetcher.positions.first_assignment
         block_until(lambda: first._ends)
         shared_broker.produce(topic, b"new")
         assert consumer.getone().value == b"new"

@@ -26,7 +26,7 @@ def test_the_variable_is_read_at_each_start(name, shared_broker, closed_address,
     monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", shared_broker.bootstrap_servers)
     with client:
         monkeypatch.setenv("MINIKAFKA_BOOTSTRAP", closed_address)
-        assert client.asyncio_client.bootstrap_servers == [shared_broker.bootstrap_servers]
+        assert client._asyncio_client.bootstrap_servers == [shared_broker.bootstrap_servers]
     with pytest.raises(minikafka.CannotConnect, match=closed_address):
         client.start()
 

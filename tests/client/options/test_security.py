@@ -45,7 +45,7 @@ def test_each_client_takes_the_options_and_their_names_in_other_libraries(client
     config = {"security.protocol": "sasl_ssl", "sasl.mechanisms": "PLAIN"}
     config |= {"sasl.username": USER, "sasl.password": SECRET}
     for created in (client(**PLAIN), client.from_config(config)):
-        inner = getattr(created, "asyncio_client", created)
+        inner = getattr(created, "_asyncio_client", created)
         assert inner.connector.security_protocol == "SASL_SSL"
         assert SECRET not in repr(vars(inner)) + repr(inner.connector.login)
     with pytest.raises(TypeError, match="sasl_plain_password"):

@@ -81,7 +81,7 @@ async def test_when_a_batch_lingers_although_callers_wait(
 
 def test_each_blocking_wait_ends_the_linger_time(shared_broker):
     producer = sync.Producer(bootstrap_servers=shared_broker.bootstrap_servers)
-    prolong_linger(producer.asyncio_client)
+    prolong_linger(producer._asyncio_client)
     with producer:
         assert producer.send("lone", b"v", b"k").exception(DEADLINE_S) is None
         assert producer.send("lone", b"v", b"k").result(DEADLINE_S).offset == 1
