@@ -4,6 +4,7 @@ producer, consumer, admin, cluster, worker   the public classes
 share_consumer                               the public class for share groups
 client                                       what all but the worker share: connections, life cycle
 foreign_methods                              errors for methods that only aiokafka has
+public_path                                  their reprs
 feed                                         the private interface from a worker to its consumer
 copies                                       writes jobs and dead letters, whatever codec and clock
 errors, record, serializers                  their exceptions and data

@@ -16,7 +16,7 @@ client. Their messages say what to do.
 
 from typing import TYPE_CHECKING, Final
 
-from ..protocol.errors import ErrorCode, KafkaError, error_class
+from ..protocol.errors import ErrorCode, KafkaError, error_class, public
 from ..transport.errors import (
     AuthenticationFailed,
     CannotConnect,
@@ -54,18 +54,21 @@ __all__ = [
 ]
 
 
+@public
 class ClientNotRunning(KafkaError):
     """The client was used before start() or after close(); `async with` calls both."""
 
     code = ErrorCode.INVALID_REQUEST
 
 
+@public
 class NoOffset(KafkaError):
     """The position is unknown or out of range, and `auto_offset_reset` is "none"."""
 
     code = ErrorCode.OFFSET_OUT_OF_RANGE
 
 
+@public
 class LogTruncation(NoOffset):
     """The new leader of a partition lacks records that this consumer has read (KIP-320)."""
 
@@ -84,6 +87,7 @@ else:
     ProducerFenced = error_class(ErrorCode.PRODUCER_FENCED)
 
 
+@public
 class DeserializationError(InvalidRecord):
     """A deserializer has raised the error in `__cause__`."""
 
@@ -91,6 +95,7 @@ class DeserializationError(InvalidRecord):
     """The record, with its key and value as bytes."""
 
 
+@public
 class TransactionTimedOut(ProducerFenced):
     """The cluster has aborted a slow transaction; the same producer can begin another one."""
 

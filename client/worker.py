@@ -41,6 +41,7 @@ from .network.retry_log import is_cluster_lost
 from .options.config import suggest_keywords
 from .options.durations import in_ms, in_seconds
 from .producer import Producer
+from .public_path import repr_in
 from .record import Key, Value
 from .share_consumer import ShareConsumer
 from .work.clock import REAL_CLOCK, Clock
@@ -70,6 +71,8 @@ class Worker(Generic[Key, Value]):
     Decode records in the handler, so that invalid ones become dead letters: an exception in a
     deserializer of a Consumer ends `run`.
     """
+
+    __repr__ = repr_in("minikafka")
 
     @suggest_keywords
     def __init__(

@@ -39,6 +39,9 @@ class Durations:
         self._at_earlier: Sequence[int] = _EMPTY
         """The buckets at the start of the window before."""
 
+    def __repr__(self) -> str:
+        return f"<Durations: {self.count}, {self.average_ms:g} ms on average>"
+
     def add(self, duration_s: float) -> None:
         """Count one operation."""
         self.count += 1

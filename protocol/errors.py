@@ -22,7 +22,7 @@ producer). minikafka's client makes these decisions by code.
 
 import functools
 from enum import IntEnum
-from typing import NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
 
 class ErrorCode(IntEnum):
@@ -230,6 +230,17 @@ class Refusal(NamedTuple):
     message: str | None = None
 
 
+_PUBLIC_MODULE: Final = "minikafka.errors"
+_Error = TypeVar("_Error", bound=Exception)
+
+
+def public(error: type[_Error]) -> type[_Error]:
+    """Let tracebacks and pickles name an exception as programs import it, from `errors`."""
+    error.__module__ = _PUBLIC_MODULE
+    return error
+
+
+@public
 class KafkaError(Exception):
     """An error that a Kafka node returned.
 
@@ -276,7 +287,7 @@ def error_class(code: ErrorCode) -> type[KafkaError]:
     """Return the subclass of KafkaError for `code`; raises ValueError for NONE."""
     if code is ErrorCode.NONE:
         raise ValueError("ErrorCode.NONE means success, so it has no exception")
-    members = {"code": code, "__doc__": code.message, "__module__": __name__}
+    members = {"code": code, "__doc__": code.message, "__module__": _PUBLIC_MODULE}
     return type(class_name(code), (KafkaError,), members)
 
 

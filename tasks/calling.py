@@ -12,11 +12,13 @@ from typing import Any
 from ..client.work.handler import NotCalled
 from ..client.work.lifespan_state import may_be_excused
 from ..client.work.stacks import Latest
+from ..protocol.errors import public
 from .blocked_loop import watched
 from .functions import has_refused_arguments
 from .lifespan import let_lifespans_react
 
 
+@public
 class UnknownTask(LookupError, NotCalled):
     """A worker does not have the task of a job, or its function does not take the job's arguments.
 

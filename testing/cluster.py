@@ -128,7 +128,7 @@ class Cluster(ControlledKafka):
         return read_settings(node_dirs) | super().client_config
 
     @property
-    def security_files(self) -> "SecurityDirectory":
+    def _security_files(self) -> "SecurityDirectory":
         """The files of --secure: the authority, and the settings for clients once all are ready."""
         from .security import files_in
 
@@ -218,7 +218,7 @@ class Cluster(ControlledKafka):
         for broker in self.brokers.values():
             broker.wait_until_ready()
         if self._authority_dir:
-            self.security_files.write_settings(self.client_config)
+            self._security_files.write_settings(self.client_config)
         return self
 
     def join(self) -> Broker:

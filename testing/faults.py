@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import Any, Final, Literal, Self, TypeAlias, cast
 
+from ..client.public_path import repr_in
 from ..client.work.real_time import block_for, monotonic_s
 from .controlled_node import ControlledNode
 from .notices import warn
@@ -27,6 +28,8 @@ POLL_S: Final = 0.02
 
 class Fault:
     """A fault that has begun. It ends with the `with` statement, or with `end`."""
+
+    __repr__ = repr_in("minikafka.testing")
 
     def __init__(self, states: list[State]) -> None:
         self._states = states
@@ -162,6 +165,8 @@ class Faults:
     concerned; without it, the fault lasts until it ends. With `topic`, only requests that name this
     topic are concerned. The name of an API or error is Kafka's. A wrong argument raises ValueError.
     """
+
+    __repr__ = repr_in("minikafka.testing")
 
     def __init__(self, brokers: Mapping[int, ControlledNode]) -> None:
         self._brokers = brokers

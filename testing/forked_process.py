@@ -29,11 +29,13 @@ from typing import Any, Final, Self
 from ..hosting.interpreter import PYTHON_VARIABLES
 from ..hosting.system.processes import ChildProcess, register_at_fork
 from ..hosting.system.signals import SIGKILL
+from ..protocol.errors import public
 from .directories import process_directory, working_directory
 
 MAX_RESPONSE_BYTES: Final = 1 << 12
 
 
+@public
 class BrokerFailed(Exception):
     """A broker did not start; the message says why."""
 

@@ -16,6 +16,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
 
 from ..client.options.security_options import security_options_of
+from ..client.public_path import repr_in
 from ..client.work.real_time import block_for, monotonic_s
 from ..hosting.system.processes import CAN_FORK
 from .environment import set_variables
@@ -36,6 +37,8 @@ MIN_REQUEST_S: Final = 5.0
 
 class Kafka(ABC):
     """Topics and records of a running Kafka cluster."""
+
+    __repr__ = repr_in("minikafka.testing")
 
     @property
     @abstractmethod

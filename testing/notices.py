@@ -7,7 +7,10 @@ import warnings
 from collections.abc import Generator
 from contextlib import contextmanager
 
+from ..protocol.errors import public
 
+
+@public
 class TestKitWarning(UserWarning):
     """The test passes, but probably without testing what its author intended."""
 

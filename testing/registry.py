@@ -9,6 +9,7 @@ Its schemas are in the topic `_schemas`, so they follow `reset`, `snapshot` and 
 from contextlib import ExitStack
 from typing import Self
 
+from ..client.public_path import repr_in
 from ..hosting.layout import HOST, why_unavailable
 from ..hosting.side_server import CannotServe
 from ..registry.process import RegistryProcess
@@ -21,6 +22,8 @@ from .notices import warn
 
 class Registry:
     """A Schema Registry as a child process, on 127.0.0.1; it needs the extra."""
+
+    __repr__ = repr_in("minikafka.testing")
 
     def __init__(self, kafka: Kafka, *, port: int = 0) -> None:
         """`kafka` is a Broker or a Cluster. Port 0 takes a free one.

@@ -2,26 +2,29 @@
 
 import ast
 import inspect
+import pickle
 import re
 import subprocess
 import sys
+import traceback
 import typing
 from collections.abc import Iterator
 from importlib import import_module
+from pathlib import Path
 
 import pytest
 
-from minikafka import ErrorCode, KafkaError, errors
+from minikafka import ErrorCode, KafkaError, Producer, errors
+from minikafka.client.public_path import repr_in
 from minikafka.tasks.sqlalchemy import Outbox
 
 from .support.checkout import ROOT
-from .support.reference import INTERNAL
+from .support.reference import INTERNAL, module_of
 
 MODULES = ("", ".errors", ".serializers", ".sync", ".tasks", ".testing")
 PROTOCOL_METHODS = ("__aenter__", "__aiter__", "__enter__", "__getitem__", "__init__", "__iter__")
 PLUMBING = {
     *INTERNAL,
-    *("Cluster.security_files"),
     *("HandlerFailed.decision", "Snapshot.owner"),
 }
 """Members that only the library itself uses."""
@@ -32,6 +35,8 @@ MADE_BY_THE_LIBRARY = {
     *("Snapshot", "Task", "Topic", "Topics"),
 }
 """Classes of which programs do not call the constructor."""
+INTERFACES = {"Clock", "Kafka", "RebalanceListener", "SessionOutbox"}
+"""Classes whose objects belong to a subclass."""
 INTERNAL_ERRORS = {
     *("LifespanEnded", "NotCalled", "NotStarted", "NothingToShift", "OpenTransaction"),
     *("ServiceFailed", "WrongUsage"),
@@ -68,7 +73,7 @@ def annotations_in(owner: type, public_name: str) -> Iterator[tuple[str, object,
     below = () if owner.__name__ == public_name else ("__init__",)
     for name, each in inspect.get_annotations(owner).items():
         if is_public(name):
-            yield f"{public_name}.{name}", each, owner.__module__
+            yield f"{public_name}.{name}", each, module_of(owner).__name__
     for name, member in vars(owner).items():
         function = getattr(member, "fget", None) or getattr(member, "__func__", member)
         if is_public(name) and inspect.isfunction(function):
@@ -150,6 +155,33 @@ def test_each_exception_of_the_clients_and_the_queue_can_be_imported():
         }
     public = {name for name in defined if not name.startswith("_")} - INTERNAL_ERRORS
     assert public - set(errors.__all__) == set()
+
+
+def test_each_exception_is_shown_and_pickled_by_its_public_path():
+    for name in set(errors.__all__) - {"ErrorCode"}:
+        kind = getattr(errors, name)
+        assert f"{kind.__module__}.{kind.__qualname__}" == f"minikafka.errors.{name}"
+        assert pickle.loads(pickle.dumps(kind)) is kind  # noqa: S301
+    lines = traceback.format_exception_only(errors.KafkaTimeout("too late"))
+    assert lines == ["minikafka.errors.KafkaTimeout: too late\n"]
+
+
+@pytest.mark.parametrize("module", ["", ".sync", ".tasks", ".tasks.sqlalchemy", ".testing"])
+def test_each_class_shows_its_public_path_and_keeps_its_source(module):
+    module = import_module(f"minikafka{module}")
+    classes = filter(inspect.isclass, (getattr(module, name) for name in module.__all__))
+    for kind in (each for each in classes if not issubclass(each, Exception)):
+        assert f"class {kind.__name__}" in Path(inspect.getsourcefile(kind)).read_text()
+        if kind.__name__ in INTERFACES:
+            continue
+        assert kind.__repr__ is not object.__repr__, kind
+        if getattr(kind.__repr__, "__module__", "") == repr_in.__module__:
+            assert repr(object.__new__(kind)).startswith(f"<{module.__name__}.{kind.__name__} ")
+
+
+def test_a_subclass_shows_its_own_path():
+    subclass = type("Producer", (Producer,), {"__module__": "shop"})
+    assert repr(subclass()).startswith("<shop.Producer object at 0x")
 
 
 @pytest.mark.slow

@@ -5,6 +5,7 @@ from typing import Any, Self
 
 from .. import admin
 from ..options.config import options_of
+from ..public_path import repr_in
 from ..work.dead_letters import topic as dead_letters
 from .background_loop import BackgroundLoop, background_loop
 from .wrappers import blocking, finishing, iterating, same_options, starting
@@ -12,6 +13,8 @@ from .wrappers import blocking, finishing, iterating, same_options, starting
 
 class AdminClient:
     """Describes and changes a cluster."""
+
+    __repr__ = repr_in("minikafka.sync")
 
     @same_options(admin.AdminClient)
     def __init__(self, *args: Any, **kwargs: Any) -> None:
@@ -74,6 +77,8 @@ class AdminClient:
 
 class DeadLetterTopic:
     """The dead letters in one topic. Each call opens its own connections, and closes them."""
+
+    __repr__ = repr_in("minikafka.sync")
 
     @same_options(dead_letters.DeadLetterTopic)
     def __init__(self, *args: Any, **kwargs: Any) -> None:

@@ -7,12 +7,15 @@ from typing import Any, Self
 from .. import cluster
 from ..cluster import StoredTopics, Topics
 from ..options.config import options_of
+from ..public_path import repr_in
 from .background_loop import BackgroundLoop, background_loop
 from .wrappers import blocking, finishing, iterating, same_options, starting
 
 
 class Cluster:
     """A read-only view of a cluster."""
+
+    __repr__ = repr_in("minikafka.sync")
 
     @same_options(cluster.Cluster)
     def __init__(self, *args: Any, **kwargs: Any) -> None:

@@ -17,6 +17,7 @@ from ..consume.session import RebalanceListener, threaded_change
 from ..errors import ClientNotRunning, DeserializationError
 from ..lifecycle.threads import in_thread
 from ..options.config import options_of
+from ..public_path import repr_in
 from ..record import ConsumerRecord, Key, Value
 from ..work.real_time import monotonic_s
 from .background_loop import background_loop
@@ -63,6 +64,8 @@ _put_back = in_loop(LendingConsumer.put_back)
 
 class Consumer(Generic[Key, Value]):
     """Reads records; each record goes to one of the calling threads."""
+
+    __repr__ = repr_in("minikafka.sync")
 
     @same_options(consumer.Consumer[Key, Value])
     def __init__(self, *args: Any, **kwargs: Any) -> None:

@@ -15,6 +15,7 @@ from ..lifecycle.process_end import sigterm
 from ..network.metadata import TopicInfo
 from ..options.config import options_of
 from ..producer import Key, Value
+from ..public_path import repr_in
 from ..record import RecordMetadata
 from .background_loop import background_loop, end_process
 from .posting import PostingProducer
@@ -65,6 +66,8 @@ def closing(
 
 class Producer(Generic[Key, Value]):
     """Writes records; one per program is enough, since all threads can share it."""
+
+    __repr__ = repr_in("minikafka.sync")
 
     @same_options(producer.Producer[Key, Value])
     def __init__(self, *args: Any, **kwargs: Any) -> None:

@@ -12,6 +12,7 @@ from .. import share_consumer
 from ..consume.deserializing import error_of
 from ..errors import KafkaError
 from ..options.config import options_of
+from ..public_path import repr_in
 from ..record import Key, ShareRecord, Value
 from .background_loop import background_loop
 from .consumer import FOR_EVER_MS
@@ -71,6 +72,8 @@ _acknowledge = in_loop(share_consumer.ShareConsumer.acknowledge)
 
 class ShareConsumer(Generic[Key, Value]):
     """Reads records as a member of a share group; each thread acknowledges only its own."""
+
+    __repr__ = repr_in("minikafka.sync")
 
     @same_options(share_consumer.ShareConsumer[Key, Value])
     def __init__(self, *args: Any, **kwargs: Any) -> None:

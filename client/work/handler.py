@@ -22,6 +22,7 @@ from enum import Enum
 from functools import partial
 from typing import Final, cast
 
+from ...protocol.errors import public
 from ..record import ConsumerRecord, Key, ProducerRecord, Value
 
 log = logging.getLogger("minikafka.client.worker")
@@ -43,6 +44,7 @@ def current_attempt() -> int:
     return ATTEMPT.get()
 
 
+@public
 class Reject(Exception):
     """Raise this in a handler to make the record a dead letter at once, without another attempt.
 
@@ -87,6 +89,7 @@ def _as_delay(value: object) -> float | timedelta | None:
     return value if isinstance(value, int | float | timedelta) and not is_code else None
 
 
+@public
 class Retry(_Wait):
     """Raise this in a handler to set the time until the next attempt; `max_attempts` applies.
 
@@ -95,6 +98,7 @@ class Retry(_Wait):
     """
 
 
+@public
 class Pause(_Wait):
     """Raise this in a handler if a service that it needs is down; the call does not use an attempt.
 
@@ -106,6 +110,7 @@ class Pause(_Wait):
     """
 
 
+@public
 class Postpone(_Wait):
     """Raise this in a task to run its job later, without using an attempt or logging a warning.
 
@@ -122,18 +127,22 @@ class NotCalled(Exception):
 Decision = Reject | Retry | Pause | Postpone | NotCalled
 
 
+@public
 class HandlerTimeout(Exception):
     """The handler took longer than handler_timeout_s, and was stopped."""
 
 
+@public
 class HandlerCancelled(Exception):
     """The handler ended with CancelledError, for example because it awaited a cancelled task."""
 
 
+@public
 class HandlerDied(Exception):
     """The handler's process exited while it processed the record."""
 
 
+@public
 class HandlerFailed(Exception):
     """Stands for an exception that the handler raised in a child process.
 
@@ -144,6 +153,7 @@ class HandlerFailed(Exception):
     traceback = ""
 
 
+@public
 class TooManyDeliveries(Exception):
     """A share group has delivered the record so often that it would drop it next."""
 
@@ -155,6 +165,7 @@ class NotStarted(Exception):
     """
 
 
+@public
 class CannotStartHandler(Exception):
     """The handler's thread or process does not start. The record is not at fault."""
 

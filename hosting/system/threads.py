@@ -27,6 +27,9 @@ class ThreadsCannotRun(RuntimeError):
     """gevent's monkey patch has a form in which a wait for another thread would never end."""
 
 
+ThreadsCannotRun.__module__ = "minikafka.errors"  # where programs import it
+
+
 class ThreadQueue(Generic[Item]):
     """A `queue.SimpleQueue` for the present kind of threads. That of gevent loses real ones."""
 

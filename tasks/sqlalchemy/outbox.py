@@ -18,6 +18,7 @@ from sqlalchemy.pool import ConnectionPoolEntry
 from ...client.options.config import parse_servers, suggest_keywords
 from ...client.options.security_options import SecurityOptions
 from ...client.producer import Headers
+from ...client.public_path import repr_in
 from ..cluster import ClusterFinder, Overrides, QueueCluster
 from ..formats.names import QueueNames
 from ..job import MAX_ENVELOPE_BYTES, Job
@@ -37,6 +38,8 @@ if TYPE_CHECKING:  # The module needs greenlet, which an application without asy
 
 class Outbox:
     """A table for the jobs and events that the cluster does not have yet; queues can share it."""
+
+    __repr__ = repr_in("minikafka.tasks.sqlalchemy")
 
     @suggest_keywords
     def __init__(

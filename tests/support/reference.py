@@ -22,6 +22,7 @@ from types import ModuleType
 from typing import Any
 
 import minikafka
+import minikafka.errors
 from minikafka import AdminClient, Consumer
 from minikafka.client import errors
 from minikafka.client.client import Client
@@ -88,9 +89,17 @@ def definitions(module: ModuleType) -> dict[str, Any]:
     return {getattr(each, "name", ""): each for each in ast.parse(inspect.getsource(module)).body}
 
 
+def module_of(thing: Any) -> ModuleType:
+    """The module that defines a class or a function; an exception names its public one."""
+    if thing.__module__ != minikafka.errors.__name__:
+        return sys.modules[thing.__module__]
+    path = minikafka.errors._MODULES.get(thing.__name__, "protocol.errors")
+    return import_module(f"minikafka.{path}")
+
+
 def definition(thing: Any) -> Any:
     """The statement that defines a class or a function."""
-    return definitions(sys.modules[thing.__module__])[thing.__name__]
+    return definitions(module_of(thing))[thing.__name__]
 
 
 def methods(node: ast.ClassDef) -> Iterator[Function]:
@@ -180,7 +189,7 @@ def value(node: ast.expr, owner: Any) -> str:
     """A default; the value of a constant in place of its name, if it can be typed."""
     text = ast.unparse(node)
     if isinstance(node, ast.Name | ast.BinOp) or text.startswith("DEFAULT_"):
-        found = eval(text, vars(sys.modules[owner.__module__]))  # noqa: S307
+        found = eval(text, vars(module_of(owner)))  # noqa: S307
         text = text if " at 0x" in repr(found) else repr(found)
     return text.replace("'", '"')
 

@@ -9,6 +9,7 @@ from ...options.address import find_address
 from ...options.config import parse_servers, suggest_keywords
 from ...options.security import connector_of
 from ...options.security_options import SecurityOptions
+from ...public_path import repr_in
 from .letter import DeadLetter
 from .listing import LetterReader
 from .resending import Resender, in_batches
@@ -26,6 +27,8 @@ class ResendResult(NamedTuple):
 
 class DeadLetterTopic:
     """The dead letters in one topic. Each call opens its own connections, and closes them."""
+
+    __repr__ = repr_in("minikafka")
 
     @suggest_keywords
     def __init__(
