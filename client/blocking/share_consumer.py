@@ -30,6 +30,7 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
         self._thread = threading.local()
         self._feed.lends_bytes = True
         self.has_deserializers = self._feed.has_deserializers
+        self.deserialized = self._feed.deserialized
         self.turn = Turn(self._timeout_ms)
 
     def taker(self) -> object:

@@ -87,7 +87,7 @@ async def test_a_worker_serves_all_its_partitions_until_the_long_jobs_end(
             for number, worker in enumerate(workers):
                 runs.append(asyncio.create_task((await worker.start()).run()))
                 count = min(number, most_leaving)
-                await until(lambda count=count: len(consumers[0].leaving()) == count)
+                await until(lambda count=count: len(consumers[0]._feed.leaving()) == count)
                 await send(b"short" if number else b"long")
             assert len(consumers[0].assignment()) == 3
             may_end.set()
