@@ -26,6 +26,7 @@ from ...protocol.api.create_topics import (
 from ...protocol.api.describe_configs import DescribeConfigsResponse
 from ...protocol.api.incremental_alter_configs import IncrementalAlterConfigsResponse
 from ...protocol.api.metadata import MetadataResponseTopic
+from ...protocol.dead_letters import TOPIC_ENABLED
 from ...protocol.errors import ErrorCode, KafkaError
 from ..lifecycle.tasks import BackgroundTask
 from ..network.metadata import TopicInfo
@@ -68,6 +69,11 @@ class SideTopic:
     partition_count: int = BROKER_DEFAULT
     configs: Mapping[str, str] = field(default_factory=dict[str, str])
     tuning: Mapping[str, str] = field(default_factory=dict[str, str])
+
+
+def brokers_topic(name: str, sources: Collection[str]) -> SideTopic:
+    """Return the topic to which the brokers write the dead letters of a share group."""
+    return SideTopic(name, sources, configs={TOPIC_ENABLED: "true"})
 
 
 async def ensure_topic(network: Network, topic: SideTopic, timeout_ms: int) -> bytes | None:

@@ -14,7 +14,7 @@ import contextlib
 import logging
 import re
 from asyncio.tasks import sleep
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from typing import Final, NamedTuple
 
 from ....protocol.api.describe_configs import ConfigSource, DescribeConfigsResponse
@@ -25,7 +25,7 @@ from ...admin import AdminClient
 from ...administration import configs
 from ...administration.configs import ConfigChange, ConfigEntry, ConfigResource
 from ...administration.permissions import if_allowed, is_denial
-from ...administration.side_topics import SideTopic, ensure_topic, set_config
+from ...administration.side_topics import brokers_topic, ensure_topic, set_config
 from ...feed import Feed
 from ...network import requests
 from ...network.network import Network
@@ -72,11 +72,6 @@ def writes_dead_letters(network: Network) -> bool:
 def default_dead_letter_topic(group_id: str) -> str:
     """Return the default dead-letter topic of a group, with the prefix that brokers require."""
     return TOPIC_PREFIX + re.sub(r"[^a-zA-Z0-9._-]", "-", group_id)[:200]
-
-
-def brokers_topic(name: str, sources: Collection[str]) -> SideTopic:
-    """Return the topic to which the brokers write the dead letters of a share group."""
-    return SideTopic(name, sources, configs={TOPIC_ENABLED: "true"})
 
 
 async def prepare_group(
