@@ -1,5 +1,7 @@
 // Requests to the server of this page. Their URLs are relative, because a proxy may serve the page below a path.
 
+import { session } from "./storage.js";
+
 /** Behind a proxy, the pages of several clusters share one storage. */
 const TOKEN = `minikafka.token:${location.pathname}`;
 const RECONNECT_MS = 1000;
@@ -17,7 +19,7 @@ export const server = {
 export function takeToken() {
   const { token, view } = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
   if (!token) return;
-  sessionStorage.setItem(TOKEN, token);
+  session.set(TOKEN, token);
   history.replaceState(null, "", view ? `#/${view}` : location.pathname);
 }
 
@@ -78,7 +80,7 @@ function withSafeName(path) {
 }
 
 async function request(method, path, body, signal) {
-  const headers = { "X-Minikafka-Token": sessionStorage.getItem(TOKEN) ?? "" };
+  const headers = { "X-Minikafka-Token": session.get(TOKEN) ?? "" };
   if (body) headers["Content-Type"] = "application/json";
   let refusal;
   try {
@@ -110,7 +112,7 @@ export function listen(findPath, handlers, onChange = () => {}) {
     close();
     if (document.hidden) return;
     const url = new URL(withSafeName(findPath()), location.href);
-    url.searchParams.set("token", sessionStorage.getItem(TOKEN) ?? "");
+    url.searchParams.set("token", session.get(TOKEN) ?? "");
     source = server.openStream(url);
     for (const [name, handler] of Object.entries(handlers)) {
       source.addEventListener(name, (event) => handler(JSON.parse(event.data)));

@@ -1,5 +1,6 @@
 // The texts of the page in the reader's language, and numbers and times in its format.
 
+import { local } from "./storage.js";
 import en from "./texts/en.js";
 import enCluster from "./texts/en.cluster.js";
 import enFlow from "./texts/en.flow.js";
@@ -15,7 +16,7 @@ const SPANS = [["days", 86_400], ["hours", 3600], ["minutes", 60]];
 /** The formatters by language and digits, because it takes much longer to create one than to use it. */
 const formatters = new Map();
 
-let language = localStorage.getItem(KEY) ?? (navigator.language.startsWith("ko") ? "ko" : "en");
+let language = local.get(KEY) ?? (navigator.language.startsWith("ko") ? "ko" : "en");
 
 /** Return a text; `values` are the arguments of texts with values. */
 export function t(name, ...values) {
@@ -36,7 +37,7 @@ export function currentLanguage() {
 /** Change the language, and remember it. */
 export function chooseLanguage(name) {
   language = name;
-  localStorage.setItem(KEY, name);
+  local.set(KEY, name);
 }
 
 /** Format an integer with separators; "–" if it is unknown. */

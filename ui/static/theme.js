@@ -1,9 +1,11 @@
 // Light and dark: the system's setting, until the reader chooses.
 
+import { local } from "./storage.js";
+
 const KEY = "minikafka.theme";
 const system = matchMedia("(prefers-color-scheme: dark)");
 
-apply(localStorage.getItem(KEY));
+apply(local.get(KEY));
 
 /** Return "light" or "dark". */
 export function currentTheme() {
@@ -13,8 +15,7 @@ export function currentTheme() {
 /** Use a theme, and remember it if it differs from the system's. */
 export function chooseTheme(name) {
   const isSystem = name === (system.matches ? "dark" : "light");
-  if (isSystem) localStorage.removeItem(KEY);
-  else localStorage.setItem(KEY, name);
+  local.set(KEY, isSystem ? null : name);
   apply(isSystem ? null : name);
 }
 
