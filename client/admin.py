@@ -237,9 +237,10 @@ class AdminClient(Client[Network]):
         network = self._require_running()
         return await topic_requests.list_reassignments(network, partitions, self._timeout_ms)
 
-    async def describe_quorum(self) -> QuorumInfo:
-        """Return the leader, voters and observers of the metadata log (KIP-836)."""
-        return await broker_requests.describe_quorum(self._require_running(), self._timeout_ms)
+    async def describe_quorum(self, broker: int | None = None) -> QuorumInfo:
+        """Ask this broker, or any, for the leader, voters and observers of the metadata log."""
+        network = self._require_running()
+        return await broker_requests.describe_quorum(network, self._timeout_ms, broker)
 
     async def unregister_broker(self, broker_id: int) -> None:
         """Remove a broker that will not return; a running broker registers again."""

@@ -112,18 +112,20 @@ async def describe_cluster(network: Network, timeout_ms: int) -> DescribeCluster
     return await requests.retry(network, attempt, timeout_ms)
 
 
-async def describe_quorum(network: Network, timeout_ms: int) -> QuorumInfo:
-    """Return the current state of the quorum."""
-    attempt = partial(_describe_quorum_once, network)
+async def describe_quorum(
+    network: Network, timeout_ms: int, broker: int | None = None
+) -> QuorumInfo:
+    """Return the current state of the quorum (KIP-836), through this broker or any."""
+    attempt = partial(_describe_quorum_once, network, ANY_NODE if broker is None else broker)
     return await requests.retry(network, attempt, timeout_ms)
 
 
-async def _describe_quorum_once(network: Network, timeout_ms: int) -> QuorumInfo:
+async def _describe_quorum_once(network: Network, node_id: int, timeout_ms: int) -> QuorumInfo:
     topic = RequestTopicData(
         topic_name=METADATA_TOPIC, partitions=[RequestPartitionData(partition_index=0)]
     )
     request = DescribeQuorumRequest(topics=[topic])
-    response = await network.request(request, DescribeQuorumResponse, timeout_ms)
+    response = await network.request(request, DescribeQuorumResponse, timeout_ms, node_id)
     raise_error(response.error_code, response.error_message)
     for topic in response.topics:
         for each in topic.partitions:

@@ -52,3 +52,26 @@ def test_requests_beyond_the_limits_are_refused(visitor):
     visitor.post("/api/scene/partition")
     for path in ("nodes/0/kill", "nodes/4/kill", "nodes/1/lose_power", "topics", "flow/burst"):
         visitor.post(f"/api/{path}", status=400)
+
+
+def test_the_successor_of_a_controller_that_is_cut_off_is_named_at_once(visitor):
+    visitor.post("/api/scene/partition")
+    simulation = visitor.server.simulation
+
+    def named() -> int:
+        return visitor.get("/api/cluster")["controller_id"]
+
+    for _ in range(3):  # Each time, the page may be connected to the node that is cut off.
+        former = named()
+        links = [{"from": former, "to": other} for other in {1, 2, 3} - {former}]
+        for link in links:
+            visitor.post("/api/links", **link, is_cut=True)
+            named()  # The page reads everything again after a change.
+        others = [simulation.machine(link["to"]) for link in links]
+        visitor.until(lambda others=others: simulation.controller in others)
+        elected_s = simulation.loop.time()
+        while named() == former:
+            assert simulation.loop.time() - elected_s < 2
+        for link in links:
+            visitor.post("/api/links", **link, is_cut=False)
+        visitor.wait(10)
