@@ -20,7 +20,7 @@ import textwrap
 from pathlib import Path, PurePosixPath
 from typing import Any, Final
 
-from .languages import mark_languages
+from .languages import mark_languages, split_search
 from .notebooks import output_fence, page_of
 from .scenes.build import build_scenes, with_exercises, with_scenes
 from .sources import place_of, write_sources
@@ -36,6 +36,7 @@ FRONT: Final = {
     "docs/README.md": "index.md",
     "docs/README.ko.md": "index.ko.md",
     "docs/website/site.css": "site.css",
+    "docs/website/site.js": "site.js",
     "tutorials/README.md": "tutorials/index.md",
     "tutorials/choosing_values.md": "tutorials/choosing_values.md",
     "tutorials/demos/README.md": "tutorials/demos.md",
@@ -165,6 +166,7 @@ def main() -> int:
     status = subprocess.run(command, cwd=PAGES.parent, check=False).returncode
     if status == 0:
         mark_languages(ROOT / "build/site", places().values())
+        split_search(ROOT / "build/site")
         build_scenes(ROOT / "build/site")
     return status
 

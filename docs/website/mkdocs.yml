@@ -21,6 +21,8 @@ theme:
 
 extra_css:
   - site.css
+extra_javascript:
+  - site.js
 
 markdown_extensions:
   - attr_list

@@ -20,9 +20,9 @@ def test_the_order_has_all_pages_and_no_others() -> None:
     assert {page for page in pages if not page.startswith(LISTED_ELSEWHERE)} == LISTED
 
 
-def test_only_the_styles_of_this_folder_are_copied_with_the_manual() -> None:
+def test_only_the_styles_and_the_script_of_this_folder_are_copied_with_the_manual() -> None:
     own = [name for name in build.places() if name.startswith("docs/website/")]
-    assert own == ["docs/website/site.css"]
+    assert own == ["docs/website/site.css", "docs/website/site.js"]
 
 
 def test_links_lead_to_pages_or_to_sources(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

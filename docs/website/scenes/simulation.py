@@ -30,7 +30,6 @@ OPTIONS: Final[dict[str, Any]] = {
     "log_segment_bytes": 20_000,
     "offsets_topic_segment_bytes": 20_000,
     "log_retention_check_interval_ms": 10_000,
-    "log_segment_delete_delay_ms": 1000,
     "producer_id_expiration_ms": 60_000,  # Each record of the page has a producer of its own.
 }
 

@@ -4,14 +4,12 @@ Building the site takes longer than any test. So CI builds it only once, with `m
 """
 
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 
 import pytest
-from playwright.sync_api import FrameLocator, Locator, expect
+from playwright.sync_api import expect
 
-from minikafka.docs.website.scenes.build import PYODIDE
+from minikafka.docs.website.languages import counterparts, language_of
 from minikafka.tutorials.checker.files import naive, solved
 
 from ...support.checkout import ROOT
@@ -19,32 +17,38 @@ from ...support.waiting import DEADLINE_MS
 from ...tutorials.checker.answers import mistaken
 from ...ui.browser import PROGRAM
 from ...ui.flow_story import follow_story
-from .visit import PHONE, Site, visit
+from .visit import PHONE, Site, button, visit
 
 pytestmark = [
     pytest.mark.heavy,
     pytest.mark.long,
-    pytest.mark.skipif(
-        PROGRAM is None or not PYODIDE.is_dir(), reason="needs Chromium, and `make pyodide`"
-    ),
+    pytest.mark.skipif(PROGRAM is None, reason="Chromium is not installed"),
 ]
 
 MAX_BYTES = 10_000_000
 MAX_BYTES_BEFORE_THE_CLICK = 1_000_000
+WAIT_FOR_EVENT = """async (words) => {
+    const { listen } = await import("./ui/api.js");
+    await new Promise((resolve) => listen(() => "/api/events", {
+        events: ({ events }) => events.some((each) => each.text.includes(words)) && resolve(),
+    }));
+}"""
+NEWEST_EVENT_WITH_A_SUCCESSOR = """(former) => (
+    document.querySelector("h3:has(.role)")?.textContent.includes(former) === false
+    && document.querySelector(".events li").textContent
+)"""
+SLEEPS = "import js, time\njs.console.log('asleep')\ntime.sleep(100)"
+BLOCK_STORAGE = """for (const name of ["localStorage", "sessionStorage"]) {
+    Object.defineProperty(window, name, { get() { throw new DOMException("", "SecurityError"); } });
+}"""
 
 expect.set_options(timeout=DEADLINE_MS)
 
 
 @pytest.fixture(scope="module")
-def site() -> Iterator[Site]:
-    subprocess.run([sys.executable, "-m", "minikafka.docs.website.build"], cwd=ROOT, check=True)
-    with visit(ROOT / "build/site") as site:
+def site(built_site) -> Iterator[Site]:
+    with visit(built_site) as site:
         yield site
-
-
-def button(parent: FrameLocator | Locator, name: str) -> Locator:
-    """Match the start of the name: the steps of the picture are buttons too, with long names."""
-    return parent.get_by_role("button", name=re.compile(f"^{name}"))
 
 
 def downloaded_bytes(site: Site) -> int:
@@ -194,3 +198,137 @@ def test_a_story_shows_all_its_nodes_on_a_phone(site, chapter):
         "(all) => all.map((each) => each.getBoundingClientRect().right)"
     )
     assert 0 < max(edges) <= PHONE["width"]
+
+
+def test_only_the_checked_code_has_a_verdict(site):
+    page = site.open("scenes/exercise/index.html")
+    page.on("dialog", lambda dialog: dialog.accept())
+    editor, verdict = page.get_by_role("textbox"), page.locator(".holds, .broken")
+    editor.fill(solved(9))
+    button(page, "Check").click()
+    expect(page.locator(".complete")).to_be_visible()
+    editor.press("x")
+    expect(verdict).to_have_count(0)
+    editor.press("Backspace")
+    expect(page.locator(".complete")).to_be_visible()
+    button(page, "Start over").click()
+    expect(editor).to_have_value(naive(9))
+    expect(verdict).to_have_count(0)
+
+    button(page, "Check").click()
+    expect(page.get_by_role("alert")).to_be_visible()
+    editor.press("x")
+    expect(page.get_by_role("alert")).to_be_visible()  # The reader corrects the code with it.
+    button(page, "Start over").click()
+    expect(verdict).to_have_count(0)
+
+
+def test_code_that_sleeps_is_reported_as_stopped(site):
+    page = site.open("scenes/exercise/index.html")
+    page.clock.install()
+    with page.expect_worker() as worker:
+        page.get_by_role("textbox").fill(SLEEPS)
+    with page.expect_console_message(lambda line: line.text == "asleep"):
+        button(page, "Check").click()
+    expect(page.get_by_text("Searching")).to_be_visible()
+    with worker.value.expect_event("close"):
+        page.clock.fast_forward("01:00")
+    expect(page.locator(".broken")).to_contain_text("Your code was stopped")
+
+
+def test_a_page_without_a_translation_says_so(site):
+    page = site.open("tasks.html", viewport=PHONE)
+    notice = page.get_by_text("한국어 번역이 없습니다")
+    expect(notice).to_be_hidden()
+    page.locator("header").get_by_role("button", name="한국어").click()
+    expect(notice).to_be_in_viewport(ratio=1)
+    notice.get_by_role("link").click()
+    expect(page).to_have_url(f"{site.url}index.ko.html")
+
+
+def test_the_language_switch_keeps_the_section(site):
+    page = site.open("systems.html#editable-installs")
+    page.locator(".language-switch").click()
+    expect(page.locator(":target")).to_contain_text("편집 가능한 설치")
+    page.evaluate("location.hash = ''; scrollTo(0, 0)")
+    page.locator(".language-switch").click()
+    expect(page).to_have_url(f"{site.url}systems.html")
+
+    page = site.open("tutorials/ko/08_replication.html")
+    page.locator("article h2").nth(3).evaluate("(heading) => heading.scrollIntoView()")
+    page.locator(".language-switch").click()
+    expect(page.locator("html")).to_have_attribute("lang", "en")
+    expect(page.locator("article h2").nth(3).and_(page.locator(":target"))).to_be_in_viewport()
+
+
+def test_each_korean_section_has_an_english_one_of_the_same_level(built_site):
+    pages = [each.relative_to(built_site).as_posix() for each in built_site.rglob("*.html")]
+    for page, other in counterparts([e for e in pages if not e.startswith("source/")]).items():
+        if language_of(page) == "ko":
+            korean, english = (
+                re.findall(r"<(h[2-6]) id", (built_site / each).read_text())
+                for each in (page, other)
+            )
+            assert korean == english[: len(korean)], page
+
+
+def search(site: Site, path: str, words: str) -> list[str]:
+    """Return the places of the first results."""
+    page = site.open(path)
+    page.locator(".md-search__button").click()
+    page.get_by_role("combobox").fill(words)
+    links = page.locator("ol a:has(h2)")
+    expect(links.first).to_be_visible()
+    urls = links.evaluate_all("(all) => all.map((each) => each.href)")
+    return [re.sub(r"\?[^#]*", "", each.removeprefix(site.url)) for each in urls]
+
+
+@pytest.mark.parametrize("words", ["consumer gets no messages", "not receiving messages"])
+def test_a_search_for_a_symptom_finds_its_remedy(site, words):
+    assert search(site, "index.html", words)[0].startswith("troubleshooting.html#a-consumer")
+
+
+def test_a_search_finds_pages_in_the_language_of_the_reader(site):
+    assert {language_of(each) for each in search(site, "index.html", "acks=1")} == {"en"}
+    [first, *_] = search(site, "tutorials/ko/index.html", "편집 가능한 설치")
+    assert first.startswith("systems.ko.html#")
+
+
+def test_scenes_and_editors_run_without_storage(site):
+    page = site.open("browser.html", BLOCK_STORAGE)
+    scene = page.frame_locator("iframe[src*=failover]")
+    button(scene, "Start the cluster").click()
+    expect(button(scene, "Write a record")).to_be_visible()
+    page = site.open("scenes/exercise/index.html", BLOCK_STORAGE)
+    expect(page.get_by_text("does not save your code")).to_be_visible()
+
+
+def test_the_election_stays_on_screen_beside_three_cards(site):
+    page = site.open("scenes/index.html?scene=controller&language=en")
+    button(page, "Start the cluster").click()
+    controller = page.locator(".card:has(.role):not([inert] *)")
+    former = controller.locator("h3").inner_text()[len("Node ")]
+    cards = [each.bounding_box() for each in page.locator(".card").all()]
+    assert [each["y"] for each in cards] == [cards[0]["y"]] * 3
+    button(controller, "Kill").click()
+    expect(page.locator(".events")).to_contain_text(f"before, it was node {former}")
+    button(page.locator(".card", has_text=f"Node {former}"), "Start").click()
+    page.evaluate(WAIT_FOR_EVENT, "in-sync replicas: 1, 2, 3")  # The last of many events.
+    expect(page.locator(".events")).to_contain_text("asks for an election")
+
+
+def test_the_successor_of_a_controller_that_is_cut_off_is_shown(site):
+    page = site.open("scenes/index.html?scene=controller&language=en")
+    button(page, "Start the cluster").click()
+    controller = page.locator(".card:has(.role):not([inert] *) h3")
+    for _ in range(3):  # Each time, the page may be connected to the node that is cut off.
+        former = controller.inner_text()[len("Node ")]
+        links = page.locator(".links button", has_text=former).all()
+        for link in links:
+            link.click()
+        # The former controller takes many seconds to notice that it is alone.
+        newest = page.wait_for_function(NEWEST_EVENT_WITH_A_SUCCESSOR, arg=former).json_value()
+        assert "there is no controller" not in newest
+        for link in links:
+            link.click()
+        expect(page.locator(".links [aria-pressed]")).to_have_count(0)

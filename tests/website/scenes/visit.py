@@ -1,5 +1,6 @@
 """Opens the built site in Chromium, from a plain file server."""
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -7,7 +8,7 @@ from pathlib import Path
 from threading import Thread
 from typing import Any, NamedTuple
 
-from playwright.sync_api import Browser, Page, sync_playwright
+from playwright.sync_api import Browser, FrameLocator, Locator, Page, sync_playwright
 
 from ...support.waiting import DEADLINE_MS
 from ...ui.browser import ARGUMENTS, PROGRAM
@@ -46,10 +47,14 @@ class Site(NamedTuple):
         return sum(path.stat().st_size for path in self.served if path.is_file())
 
 
+def button(parent: FrameLocator | Locator | Page, name: str) -> Locator:
+    """Match the start of the name: the steps of the picture are buttons too, with long names."""
+    return parent.get_by_role("button", name=re.compile(f"^{name}"))
+
+
 @contextmanager
-def visit(folder: Path) -> Iterator[Site]:
-    """Serve a folder without compression, and start a browser without a window."""
-    served: list[Path] = []
+def serve(folder: Path, served: list[Path]) -> Iterator[str]:
+    """Serve a folder without compression, and yield its URL; `served` gets the sent files."""
 
     class Handler(SimpleHTTPRequestHandler):
         def __init__(self, *arguments: Any) -> None:
@@ -58,11 +63,21 @@ def visit(folder: Path) -> Iterator[Site]:
         def log_message(self, *_: Any) -> None:
             served.append(Path(self.translate_path(self.path)))
 
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server, sync_playwright() as playwright:
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         Thread(target=server.serve_forever, daemon=True).start()
-        browser = playwright.chromium.launch(executable_path=PROGRAM, args=ARGUMENTS)
         try:
-            yield Site(f"http://127.0.0.1:{server.server_port}/", browser, served, [])
+            yield f"http://127.0.0.1:{server.server_port}/"
         finally:
-            browser.close()
             server.shutdown()
+
+
+@contextmanager
+def visit(folder: Path) -> Iterator[Site]:
+    """Serve a folder, and start a browser without a window."""
+    served: list[Path] = []
+    with (
+        serve(folder, served) as url,
+        sync_playwright() as playwright,
+        playwright.chromium.launch(executable_path=PROGRAM, args=ARGUMENTS) as browser,
+    ):
+        yield Site(url, browser, served, [])

@@ -5,7 +5,7 @@ import { t } from "./ui/language.js";
 import { EventsView, eventItem } from "./ui/views/events.js";
 import { allLinks, controllerBadge, countVoters, hasController, hasMajority, nodeActions, nodeState } from "./ui/views/nodes.js";
 
-const SHOWN_EVENTS = 6;
+const SHOWN_EVENTS = 8;
 const STILL = {
   controller_id: 2,
   voters: [1, 2, 3],
@@ -16,21 +16,26 @@ export const controllerScene = {
   kind: "partition",
   still: () => cards({ cluster: STILL }),
   createView(app) {
-    const source = new EventsView(app);
+    const source = new EventsView({
+      redraw() {
+        app.redraw();
+        app.reload(); // The cards must not lag behind the events.
+      },
+    });
     return {
       render: () => h("section", { class: "stage" },
         h("div", { class: "sentence" }, h("p", { "aria-live": "polite" }, describe(app.cluster))),
         cards(app),
         allLinks(app),
         h("h2", null, t("events")),
-        h("ol", { class: "events" }, source.events.filter(isOfNode).slice(0, SHOWN_EVENTS).map(eventItem))),
+        h("ol", { class: "events" }, source.events.filter(isAboutElection).slice(0, SHOWN_EVENTS).map(eventItem))),
     };
   },
 };
 
-/** The web UI adds an event for each node that does not respond, which the cards already show. */
-function isOfNode({ area }) {
-  return area !== "ui";
+/** The events about partitions that follow an election would push it off the screen. */
+function isAboutElection({ area, text }) {
+  return area === "controller" || (area === "cluster" && text.includes("controller"));
 }
 
 function describe(cluster) {

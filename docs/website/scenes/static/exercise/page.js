@@ -22,8 +22,8 @@ const LAST_FAILURE = `${CODE}.last-failure`;
 let worker = null;
 let watchdog = null;
 let isSaved = true;
-/** The latest check: { claims, loaded, searched, story, at, problem, isRunning, isDone }. */
-let run = { claims: [], problem: !canRun && words.cannotRun };
+/** The latest check: { source, claims, loaded, searched, story, at, problem, isRunning, isDone }. */
+let run = { claims: [] };
 
 function load(key) {
   try {
@@ -54,11 +54,12 @@ function startWorker() {
 function edit(text) {
   save(CODE, text);
   startWorker();
+  update();
 }
 
 function check() {
   if (run.isRunning || !canRun) return;
-  run = { claims: [], isRunning: true };
+  run = { source: editor.text, claims: [], isRunning: true };
   startWorker();
   worker.postMessage([chapter, editor.text.toWellFormed(), load(LAST_FAILURE) ?? "", language]);
   update();
@@ -75,9 +76,20 @@ function receive({ failure, claim, ...news }) {
 
 function stop(problem) {
   clearTimeout(watchdog);
-  worker?.terminate();
+  if (worker) {
+    worker.onmessage = null;
+    worker.onerror = (error) => error.preventDefault(); // Python fails if it is ended in the middle of a call.
+    worker.terminate();
+  }
   worker = null;
   update({ problem, isRunning: false });
+}
+
+/** End the latest check, and remove its result. */
+function forgetCheck() {
+  if (run.isRunning) stop();
+  run = { claims: [] };
+  update();
 }
 
 function showPart() {
@@ -87,6 +99,7 @@ function showPart() {
 function reset() {
   if (!confirm(words.confirmReset)) return;
   editor.replace(file.source);
+  forgetCheck();
   showPart();
 }
 
@@ -96,7 +109,9 @@ function download() {
 }
 
 function update(changes) {
-  const { claims, loaded, searched, story, at, problem, isRunning, isDone } = Object.assign(run, changes);
+  const { source, claims, loaded, searched, story, at, problem, isRunning, isDone } = Object.assign(run, changes);
+  // Only the checked code has passed. A failure stays on screen, because the reader is correcting it.
+  const isChecked = source === editor.text;
   const activity = searched === undefined ? words.loading : words.searching;
   render(document.getElementById("result"),
     h("div", { class: "controls" },
@@ -107,8 +122,9 @@ function update(changes) {
       isRunning && [h("progress", { value: searched ?? loaded, "aria-label": activity }), h("small", null, activity)]),
     h("p", { class: isSaved ? "small quiet" : "broken" }, isSaved ? words.note : words.notSaved),
     h("div", { role: "status" },
-      claims.map((claim) => h("p", { class: "holds" }, h("b", null, "ok "), claim)),
-      isDone && !story && h("p", { class: "holds complete" }, h("b", null, words.complete(chapter))),
+      isChecked && claims.map((claim) => h("p", { class: "holds" }, h("b", null, "ok "), claim)),
+      isChecked && isDone && !story && h("p", { class: "holds complete" }, h("b", null, words.complete(chapter))),
+      !canRun && h("p", { class: "broken" }, words.cannotRun),
       problem && h("p", { class: "broken" }, problem)),
     story && storyView(story, at, (number) => update({ at: number }), words));
 }
@@ -119,7 +135,8 @@ addEventListener("storage", ({ key, newValue }) => {
   if (key !== CODE || newValue === null) return;
   editor.text = newValue;
   showPart();
-  if (worker) stop(); // The reader works in another frame now, and each Python takes much memory.
+  stop(); // The reader works in another frame now, and each Python takes much memory.
+  if (newValue === file.source) forgetCheck();
 });
 document.documentElement.lang = language;
 document.querySelector("label").textContent = file.name;
