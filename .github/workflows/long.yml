@@ -57,6 +57,6 @@ jobs:
             ecosystem | hostile | mutants) make "$PART" ;;
             liveness) make sim-liveness SEEDS=1000 ;;
             benchmarks) .ci/programs install redis-server && make bench ARGS=--quick ;;
-            rest) make test-long ARGS="$IGNORED" ;;
+            rest) .ci/programs install firefox && make test-long ARGS="$IGNORED" ;;
             *) make test-long ARGS="tests/$PART" ;;
           esac
