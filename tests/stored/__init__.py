@@ -12,6 +12,7 @@
 These files never change. In the archives, zeros replace the random bytes of the file
 `reserved-space`, of which a node reads only the size.
 
-surface.json has the public names, commands and options of the latest release. intended_breaks.txt
-lists how this version differs from it on purpose, in the words of surface.py's `breaks`.
+surface.txt has the documented names, commands and options of the latest release.
+intended_breaks.txt lists how this version differs from it on purpose, in the words of surface.py's
+`breaks`.
 """

@@ -1,6 +1,5 @@
 """Each release has a recording, and the command that writes one refuses what it must."""
 
-import json
 import re
 import tarfile
 from pathlib import Path
@@ -17,11 +16,11 @@ from .record.release import CannotRecord, check_version, record, surface_to_keep
 
 
 def surface_with(*options: str) -> str:
-    return json.dumps({"python": {}, "commands": {}, "options": dict.fromkeys(options, "1")})
+    return "".join(f"{each}: default 1\n" for each in options)
 
 
 def store(stored: Path, surface: str, *versions: str) -> None:
-    (stored / "surface.json").write_text(surface)
+    (stored / "surface.txt").write_text(surface)
     (stored / "intended_breaks.txt").touch()
     for version in versions:
         (stored / version).mkdir()
@@ -59,6 +58,13 @@ def test_the_surface_of_the_highest_version_is_kept_unless_it_breaks_the_other(t
         surface_to_keep("0.9.1", more, tmp_path)
 
 
+def test_a_name_that_the_manual_does_not_show_is_not_kept(tmp_path):
+    store(tmp_path, surface_with("a.ms", "b.ms"), "0.9.0")
+    assert surface_to_keep("0.10.0", surface_with("a.ms", "? b.ms"), tmp_path) == surface_with(
+        "a.ms"
+    )
+
+
 def test_a_release_may_break_only_what_is_listed_as_intended(tmp_path):
     store(tmp_path, surface_with("a.ms", "b.ms"), "0.9.0")
     (tmp_path / "intended_breaks.txt").write_text("a.ms: removed\n")
@@ -87,8 +93,8 @@ def test_a_refused_release_leaves_no_files(tmp_path):
     with pytest.raises(CannotRecord, match=r"removed\.ms"):
         record(commit_of(LATEST), tmp_path)
     names = {each.name for each in tmp_path.iterdir()}
-    assert names == {"0.1.0", "surface.json", "intended_breaks.txt"}
-    assert (tmp_path / "surface.json").read_text() == surface_with("removed.ms")
+    assert names == {"0.1.0", "surface.txt", "intended_breaks.txt"}
+    assert (tmp_path / "surface.txt").read_text() == surface_with("removed.ms")
 
 
 @pytest.mark.long
@@ -99,5 +105,4 @@ def test_the_latest_release_can_be_recorded_again(tmp_path):
     assert (tmp_path / LATEST / "commit").read_text().strip() == commit_of(LATEST)
     archives = {each.name for each in (tmp_path / LATEST).glob("*.tar.gz")}
     assert archives == {f"{name}.tar.gz" for name in (*ARCHIVES, "queues")}
-    old, new = (json.loads((each / "surface.json").read_text()) for each in (STORED, tmp_path))
-    assert new["options"] == old["options"]
+    assert (tmp_path / "surface.txt").read_text() == (STORED / "surface.txt").read_text()

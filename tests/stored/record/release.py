@@ -12,7 +12,7 @@ from pathlib import Path
 
 from ...support.checkout import ROOT
 from ...support.releases import export, intended_breaks, recorded_in, version_key
-from ..surface import breaks
+from ..surface import breaks, documented
 from .nodes import record_nodes
 from .queues import record_queues
 
@@ -33,8 +33,7 @@ def record(tag: str, stored: Path) -> str:
         _python({}, "-m", "pip", "install", "--quiet", "--no-deps", "--target", build, source)
         release = {"PYTHONPATH": str(build)}
         version = _python(release, "-c", "import minikafka; print(minikafka.__version__)").strip()
-        # The release's own program knows which of its modules are public.
-        surface = _python(release, source / "tests/stored/surface.py")
+        surface = _python(release, ROOT / "tests/stored/surface.py", source)
         check_version(version, stored)
         surface = surface_to_keep(version, surface, stored)
         recording.mkdir()
@@ -43,7 +42,7 @@ def record(tag: str, stored: Path) -> str:
         (recording / "manifest.json").write_text(json.dumps(manifest, indent=1) + "\n")
         (recording / "commit").write_text(f"{commit}\n")
         shutil.move(recording, stored / version)
-    (stored / "surface.json").write_text(surface)
+    (stored / "surface.txt").write_text(surface)
     return version
 
 
@@ -57,12 +56,12 @@ def check_version(version: str, stored: Path) -> None:
 
 def surface_to_keep(version: str, surface: str, stored: Path) -> str:
     """Return the newer of this and the stored surface; CannotRecord if it breaks the older one."""
-    surfaces = {recorded_in(stored)[-1]: (stored / "surface.json").read_text(), version: surface}
+    surfaces = {recorded_in(stored)[-1]: (stored / "surface.txt").read_text(), version: surface}
     older, newer = sorted(surfaces, key=version_key)  # A fix for an old version may come later.
-    found = breaks(json.loads(surfaces[older]), json.loads(surfaces[newer]))
+    found = breaks(surfaces[older], surfaces[newer])
     if broken := sorted(set(found) - intended_breaks(stored)):
         raise CannotRecord("\n  ".join([f"{newer} breaks programs of {older}:", *broken]))
-    return surfaces[newer]
+    return documented(surfaces[newer])
 
 
 def _resolve(tag: str) -> str:
