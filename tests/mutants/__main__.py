@@ -31,6 +31,7 @@ from .mutations import MUTATIONS, STATES, Mutation
 
 COPIED = (
     "__init__.py",
+    "errors.py",
     "serializers.py",
     "sync.py",
     "pyproject.toml",

@@ -17,6 +17,8 @@ from ..support.releases import LATEST, unpack
 pytestmark = pytest.mark.slow
 
 PROGRAM = (sys.executable, Path(__file__).with_name("command_program.py"))
+REMOVED_KEYS = {"old_workers"}
+"""Keys of the latest release that its manual does not show, and that are gone on purpose."""
 
 
 def results_of(**environment: str) -> dict[str, Any]:
@@ -44,7 +46,8 @@ def test_commands_keep_their_exit_statuses(then, now):
 
 def test_json_output_keeps_its_keys(then, now):
     assert all(result["rows"] or result["status"] for result in then.values())
-    assert set(key_paths(then)) <= set(key_paths(now))
+    kept = {path for path in key_paths(then) if REMOVED_KEYS.isdisjoint(path)}
+    assert kept <= set(key_paths(now))
 
 
 def test_each_version_of_an_api_is_still_served(then, now):
