@@ -134,15 +134,14 @@ class _PartitionTracker:
                 self._movement_epoch = found.leader_epoch
                 self._roles, self._offsets = roles, _offsets(found, each)
                 yield self._state(roles, each.timestamp_ms)
-            if roles == self._roles and found.log_start_offset > self._offsets.start:
-                self._offsets = replace(self._offsets, start=found.log_start_offset)
-                yield self._state(roles, _now_ms())
+            offsets = replace(self._offsets, start=found.log_start_offset, epochs=found.epochs)
         elif self._roles is not None and roles.epoch == self._roles.epoch:
             return  # Within an epoch, the last report of the leader is newer than the metadata.
-        if roles != self._roles:
-            if self._roles is not None and roles.leader != self._roles.leader:
-                self._offsets = replace(self._offsets, ends={})  # Only the new leader knows them.
-            self._roles = roles
+        else:
+            offsets = replace(self._offsets, ends={})  # Only the new leader knows them.
+            self.next_sequence = 0
+        if (roles, offsets) != (self._roles, self._offsets):
+            self._roles, self._offsets = roles, offsets
             yield self._state(roles, _now_ms())
 
     def follow_metadata(self, topic_id: str | None) -> None:

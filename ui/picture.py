@@ -86,6 +86,8 @@ class PictureReader:
         self._reader = reader
         self._rules: dict[str, Fields] = {}
         """The last known rules of the topics that were drawn last, by name."""
+        self._groups: dict[str, Fields] = {}
+        """The groups that were drawn last, by id."""
 
     async def describe_partitions(self, selection: Selection) -> Fields:
         """Return the selected partitions; the `log` of a replica is None unless it is reported.
@@ -126,14 +128,12 @@ class PictureReader:
         names = {TopicPartition(each.topic, each.index) for each in partitions}
         known, possible = _candidates(listed, names, selection.with_internal)
         ends = await self._ends_of(partitions)
-        found = await asyncio.gather(
-            *(
-                or_nothing(self._describe_group(each, names, ends), 2 * PART_TIMEOUT_S)
-                for each in (*known[:MAX_GROUPS], *possible[:MAX_GROUPS])
-            )
-        )
+        # While a new coordinator loads a group, no node lists it.
+        asked = {*known[:MAX_GROUPS], *possible[:MAX_GROUPS], *self._groups}
+        found = await asyncio.gather(*(self._describe_group(each, names, ends) for each in asked))
         groups = sorted(filter(None, found), key=lambda e: (e["state"] == EMPTY, e["group_id"]))
         shown, total = groups[:MAX_GROUPS], len({*known, *(each["group_id"] for each in groups)})
+        self._groups = {each["group_id"]: each for each in shown}
         return {"groups": shown, "left_out": total - len(shown)}
 
     async def _ends_of(self, partitions: Sequence[Partition]) -> Ends:
@@ -174,13 +174,21 @@ class PictureReader:
     async def _describe_group(
         self, group_id: str, names: set[TopicPartition], ends: Ends
     ) -> Fields | None:
-        """Return a group with only these partitions; None if it reads none of them."""
-        group, positions = await self._reader.shared(
+        """Return a group with only these partitions; None if it reads none of them.
+
+        While its coordinator does not answer, a group stays as it was drawn last.
+        """
+        reading = self._reader.shared(
             f"group {group_id}",
             partial(self._read_group, group_id),
             lambda found: _age_s(len(found[1])),
         )
-        found = described_group(group_id, group, positions, ends, ())
+        answer = await or_nothing(reading, 2 * PART_TIMEOUT_S)
+        found = (
+            described_group(group_id, *answer, ends, ()) if answer else self._groups.get(group_id)
+        )
+        if found is None:
+            return None
         rows = [each for each in found["partitions"] if (each["topic"], each["partition"]) in names]
         return found | {"partitions": rows} if rows else None
 

@@ -502,7 +502,8 @@ def test_a_fast_partition_is_shown_in_large_steps(scripts):
             }
             const kinds = [];
             while (player.forward()) kinds.push(player.current.kind);
-            return [kinds, player.current.state.delivered, player.isSampled];
+            const { delivered, is_sampled: isSampled } = player.current.state;
+            return [kinds, delivered, isSampled];
         }"""
     )
     assert kinds == ["append", "flush", "replicate", "commit", "deliver"]
@@ -750,24 +751,6 @@ def test_a_group_whose_members_are_unknown_has_its_lag(ui):
     expect(page.get_by_text("No consumer of this group runs")).to_have_count(0)
 
 
-def test_the_page_of_a_failed_node_shows_its_state(ui, cluster):
-    cluster.recover()
-    page = ui.open("nodes/1")
-    expect(page.get_by_text("●running")).to_be_visible()
-
-    def answer(route):
-        cluster = route.fetch().json()
-        cluster["nodes"][0]["state"] = "unavailable"
-        route.fulfill(json=cluster)
-
-    page.route("**/api/cluster", answer)
-    page.route(
-        "**/api/configs/**", lambda route: route.fulfill(status=503, json={"error": "no answer"})
-    )
-    expect(page.get_by_text("no answer")).to_be_visible()
-    expect(page.get_by_text("unavailable")).to_be_visible()
-
-
 @pytest.mark.long
 def test_a_record_with_acks_1_is_lost_with_its_leader(ui, cluster):
     cluster.recover()
@@ -808,107 +791,24 @@ def test_a_cut_link_is_a_step(scripts):
     ]
 
 
-def test_a_lost_record_is_explained_although_its_node_runs_again(scripts):
+def test_an_election_is_a_step_when_the_new_leader_has_reported_its_records(scripts):
     steps = scripts.evaluate(
         """async () => {
-            const { stepsBetween } = await import("/static/live/steps.js");
+            const { Player } = await import("/static/live/player.js");
+            const [player, steps] = [new Player(), []];
             const before = {
                 leader: 1, epoch: 1, replicas: [1, 2, 3], isr: [1, 2, 3], down: [], links: [],
-                ends: { 1: 8, 2: 7, 3: 8 }, flushed: 8, watermark: 7, delivered: 7,
-            };
-            const after = { ...before, leader: 2, epoch: 2, ends: { 2: 7 }, flushed: 7 };
-            return stepsBetween(before, after).map(({ kind, values }) => [kind, values.nodes]);
-        }"""
-    )
-    assert steps == [["elect", None], ["abandon", [1, 3]]]
-
-
-def test_a_record_that_only_the_failed_leader_had_was_not_acknowledged(scripts):
-    kinds, step = scripts.evaluate(
-        """async () => {
-            const { stepsBetween } = await import("/static/live/steps.js");
-            const before = {
-                leader: 1, epoch: 1, replicas: [1, 2], isr: [1, 2], down: [1], links: [],
-                ends: { 1: 9, 2: 8 }, flushed: 9, watermark: 8, delivered: 8,
+                ends: { 1: 9, 2: 7, 3: 9 }, flushed: 9, watermark: 7,
             };
             const elected = { ...before, leader: 2, epoch: 2, ends: {} };
-            const reported = { ...elected, ends: { 2: 8 }, flushed: 8 };
-            const steps = stepsBetween(before, elected);
-            steps.push(...stepsBetween(steps.at(-1).state, reported));
-            return [steps.map(({ kind }) => kind), steps.at(-1).values];
+            // Node 2 had fetched record 7, and has appended a new record 8.
+            const reported = { ...elected, ends: { 2: 9 }, epochs: [[1, 0], [2, 8]] };
+            for (const each of [before, elected, reported]) player.add(each);
+            while (player.forward()) steps.push(player.current);
+            return steps.map(({ kind, values }) => [kind, values.nodes, values.from]);
         }"""
     )
-    assert kinds == ["elect", "abandon"]
-    assert step == {"nodes": [1], "from": 8, "to": 9}
-
-
-def test_a_lost_record_stays_lost_when_the_reader_returns_to_the_step(scripts):
-    seen = scripts.evaluate(
-        """async () => {
-            const { Guide } = await import("/static/live/guide.js");
-            const { Ledger } = await import("/static/live/ledger.js");
-            window.fetch = async () => new Response('{"offset": 7}');
-            const ledger = new Ledger("/api/topics/orders", 0, { redraw() {} });
-            await ledger.write(1);
-            const guide = new Guide(ledger, {});
-            const state = { watermark: 7 };
-            const elect = { kind: "elect", values: { node: 2 }, state };
-            const abandon = { kind: "abandon", values: { nodes: [1], from: 7, to: 8 }, state };
-            return [elect, abandon, elect, abandon].map((step) => {
-                guide.notice(step);
-                return step.values.isEarly;
-            });
-        }"""
-    )
-    assert seen == [True] * 4
-
-
-def test_a_new_record_with_the_offset_of_a_lost_one_is_not_forgotten(scripts):
-    read_count = scripts.evaluate(
-        """async () => {
-            const { Ledger } = await import("/static/live/ledger.js");
-            const ledger = new Ledger("/api/topics/orders", 0, { redraw() {} });
-            let readCount = 0;
-            window.fetch = async (path, { method }) => {
-                if (method === "POST") return new Response('{"offset": 7}');
-                readCount += 1;
-                if (readCount === 1) await ledger.write();
-                return new Response('{"messages": [], "next": null}');
-            };
-            await ledger.write(1);
-            await ledger.check();
-            await ledger.check();
-            return readCount;
-        }"""
-    )
-    assert read_count == 2
-
-
-def test_a_loss_stays_on_the_page(scripts):
-    texts = scripts.evaluate(
-        """async () => {
-            const { Ledger } = await import("/static/live/ledger.js");
-            const { create } = await import("/static/dom.js");
-            const ledger = new Ledger("/api/topics/orders", 0, { redraw() {} });
-            const stored = [{ offset: 1, value: { text: "record 2 of this page" } }];
-            const moment = { delivered: 2, flushed: 2, leader: 1, ends: {}, down: [] };
-            let offset = 0;
-            window.fetch = async (path, { method }) => new Response(JSON.stringify(
-                method === "POST" ? { offset: offset++ } : { messages: stored, next: null },
-            ));
-            await ledger.write(1);
-            await ledger.write();
-            const texts = [];
-            for (let count = 0; count < 2; count += 1) {
-                await Promise.all([ledger.check(), ledger.check()]);
-                texts.push(create(ledger.render(moment)).textContent);
-            }
-            return texts;
-        }"""
-    )
-    for text in texts:
-        assert "2 acknowledged." in text
-        assert "1 of 2 acknowledged records is lost." in text
+    assert steps[:3] == [["elect", None, None], ["abandon", [1, 3], 8], ["append", None, 8]]
 
 
 def test_a_picture_that_begins_without_a_leader_repeats_no_old_steps(scripts):
@@ -934,9 +834,7 @@ def test_the_caption_of_the_high_watermark_stays_inside_the_picture(ui):
                 const { picture, Layout } = await import("/static/live/picture.js");
                 const { create } = await import("/static/dom.js");
                 const outside = [];
-                const still = {
-                    leader: 1, replicas: [1], isr: [1], down: [], links: [], isEarly: () => false,
-                };
+                const still = { leader: 1, replicas: [1], isr: [1], down: [], links: [] };
                 for (const width of [300, 700, 760, 1000]) for (let end = 0; end < 20; end += 1) {
                     const offsets = { flushed: end, watermark: end, delivered: end };
                     const layout = new Layout(width, 16, true);

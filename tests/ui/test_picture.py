@@ -158,6 +158,18 @@ def test_a_write_a_rolled_segment_and_retention(page, cluster, admin):
     expect(page.locator(".others")).to_have_attribute("data-writes", "orders-1")
 
 
+def test_a_record_that_is_stored_although_its_write_has_failed_is_ours(page):
+    def lose_response(route):
+        route.fetch()
+        route.fulfill(status=503, json={"error": "no response"})
+
+    expect(page.locator(".replica.leader")).to_have_count(3)
+    page.route("**/messages", lose_response)
+    write(page, "carol")
+    expect(page.locator("[data-partition=orders-2] .mark")).to_have_text(["c"] * 3)
+    expect(page.locator(".others")).to_have_count(0)
+
+
 def test_a_rebalance_with_a_member_whose_client_id_is_html(page, cluster, admin):
     write(page, HTML)
     admin.alter_group_offsets(HTML, {TopicPartition("orders", index): 0 for index in range(3)})

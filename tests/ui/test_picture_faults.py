@@ -139,6 +139,37 @@ def test_without_a_majority_no_leader_works_and_a_write_says_why(ui, cluster):
     ui.go(page, "live/orders/0")
     expect(page.locator(".sentence")).to_contain_text("과반수가 남아 있지 않습니다")
     expect(page.locator(".band.leads:not(.stalled)")).to_have_count(0)
+    ui.go(page, "nodes/2")
+    expect(page.get_by_text("설정을 읽을 수 없습니다")).to_be_visible()
+    expect(page.locator(".facts dd").nth(1)).to_have_text("0")
+    expect(page.locator(".notice")).to_be_empty()
+    ui.go(page, "topics/orders/partitions")
+    expect(page.locator("tbody tr").nth(1)).to_contain_text("리더 없음")
+
+
+@pytest.mark.long
+def test_a_record_that_is_stored_after_its_error_is_ours_and_the_group_stays(ui, cluster):
+    def click(name: str) -> None:
+        page.get_by_role("button", name=name, exact=True).click()
+
+    page = ui.open()
+    click("Keys choose partitions")
+    expect(page.locator("[data-reads]")).to_have_count(1)
+    page.locator(".consumer-group").evaluate("(each) => { window.group = each; }")
+    frozen = page.locator(".node:has(.leader[data-partition$='-0'])").get_attribute("data-node")
+    others = " \u2013 ".join(sorted({*"123"} - {frozen}))
+    for name in (f"Freeze: Node {frozen}", f"Cut {others}", "Write"):
+        click(name)
+    expect(page.get_by_role("alert")).to_be_visible()
+    for name in (f"Continue: Node {frozen}", f"Restore {others}"):
+        click(name)
+    expect(page.locator(".replica.leader")).to_have_count(3)
+    click("Write")
+    expect(page.locator(".leader .mark")).to_have_count(
+        int(page.get_by_text("last offset").inner_text()[-1]) + 1
+    )
+    expect(page.locator(".leader .cells i:not(.mark), .others")).to_have_count(0)
+    assert page.evaluate("group.isConnected")
 
 
 @pytest.mark.long

@@ -2,13 +2,15 @@
 
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
+from unittest.mock import AsyncMock
 
 import pytest
 
 from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.client.cluster import Partition
+from minikafka.client.errors import KafkaTimeout
 from minikafka.testing import cluster_server
-from minikafka.ui import reading
+from minikafka.ui import picture, reading
 from minikafka.ui.guard import TOKEN_HEADER
 from minikafka.ui.nodes import FOREIGN
 
@@ -88,6 +90,21 @@ async def test_a_group_with_members_comes_first_even_without_commits(
         found = await page.get("/api/picture/groups")
     assert [each["group_id"] for each in found["groups"]] == ["new", "b", "c", "d"]
     assert found["left_out"] == 2
+
+
+async def test_a_group_stays_while_its_coordinator_does_not_answer(page, admin, monkeypatch):
+    async def drawn() -> list[str]:
+        await page.request("DELETE", EXPERIMENT)  # After a change, the server asks again.
+        return [each["group_id"] for each in (await page.get("/api/picture/groups"))["groups"]]
+
+    await admin.alter_group_offsets("steady", {TopicPartition("orders", 0): 0})
+    assert await drawn() == ["steady"]
+    with monkeypatch.context() as patch:
+        patch.setattr(AdminClient, "list_groups", AsyncMock(return_value=[]))
+        patch.setattr(picture, "find_group", AsyncMock(side_effect=KafkaTimeout("no answer")))
+        assert await drawn() == ["steady"]
+    await admin.delete_groups(["steady"])
+    assert await drawn() == []
 
 
 async def test_an_experiment_needs_the_token_and_nodes_of_its_own(page, cluster, open_ui):

@@ -19,10 +19,10 @@ export function consumers({ value, error }, partitions) {
   const hasOneTopic = partitions.every((each) => each.topic === partitions[0].topic);
   return h("section", { key: "consumers", class: "side consumers" },
     h("h3", null, t("consumers")),
-    h("ul", null, error ? h("li", { class: "vacant" }, t("cluster.groupsUnknown")) : [
+    h("ul", null, [
       groups.map((each) => groupBox(each, hasOneTopic)),
-      value?.left_out > 0
-        ? h("li", { class: "vacant" }, h("a", { href: "#/groups" }, t("cluster.moreGroups", value.left_out)))
+      error ? h("li", { class: "vacant" }, t("cluster.groupsUnknown"))
+        : value?.left_out > 0 ? h("li", { class: "vacant" }, h("a", { href: "#/groups" }, t("cluster.moreGroups", value.left_out)))
         : !groups.length && h("li", { class: "vacant" }, t(value ? "cluster.noGroups" : "loading")),
     ]));
 }

@@ -1,9 +1,11 @@
 // "Try it" above the picture. The server runs the experiment (ui/experiments.py), so it survives a reload.
 
+import { actionButton } from "../actions.js";
 import { Polled, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { chapterLink, report } from "../parts.js";
+import { chapterLink } from "../parts.js";
+import { allLinks } from "../views/nodes.js";
 
 const PATH = "/api/experiment";
 const CHAPTER = 5;
@@ -16,8 +18,6 @@ export class Experiments {
   #selection;
   #producers;
   #current;
-  #pending = 0;
-  #last = Promise.resolve();
 
   constructor(app, selection, producers) {
     this.#app = app;
@@ -37,16 +37,20 @@ export class Experiments {
   render() {
     const current = this.#current.value;
     const partition = this.#selection.partitions.find((each) => each.topic === current?.topic);
-    // Unlike `disabled`, `aria-disabled` lets a button keep the keyboard's focus.
-    const button = (text, isEnabled, action) => (
-      h("button", { "aria-disabled": isEnabled ? null : "true", onclick: () => isEnabled && this.#run(action) }, text)
-    );
-    return h("section", { key: "try", class: "try buttons", "aria-busy": String(this.#pending > 0) },
+    const change = (method) => async () => {
+      await send(method, PATH);
+      await this.load();
+    };
+    return h("section", { key: "try", class: "try buttons" },
       h("h2", null, t("tryIt")),
       current?.topic
-        ? [button(t("try.writeKeys", KEYS), partition, () => this.#writeKeys(partition)), button(t("try.end"), true, () => send("DELETE", PATH))]
-        : button(t("try.keys"), true, () => send("POST", PATH)),
-      this.#pending > 0 && h("small", { class: "quiet" }, t("try.busy")),
+        ? [
+          actionButton(t("try.writeKeys", KEYS), () => this.#writeKeys(partition), { key: "write", "aria-disabled": !partition && "true" }),
+          actionButton(t("try.end"), change("DELETE"), { key: "end" }),
+        ]
+        // The same key lets the keyboard's focus pass to the button that writes.
+        : actionButton(t("try.keys"), change("POST"), { key: "write" }),
+      allLinks(this.#app),
       h("a", { key: "flow", href: "#/flow" }, t("try.flow")));
   }
 
@@ -55,20 +59,6 @@ export class Experiments {
   }
 
   async #writeKeys(partition) {
-    for (const key of KEYS) {
-      if (!await this.#producers.write(partition, key, "apples")) return;
-    }
-  }
-
-  /** Carry out the reader's clicks one after the other. */
-  #run(action) {
-    this.#pending += 1;
-    this.#app.redraw();
-    this.#last = this.#last.then(async () => {
-      await report(action());
-      await this.load();
-      this.#pending -= 1;
-      this.#app.reload();
-    });
+    for (const key of KEYS) await this.#producers.write(partition, key, "apples");
   }
 }

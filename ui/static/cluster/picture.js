@@ -67,7 +67,7 @@ export class ClusterPicture {
     const style = { "--nodes": Math.max(cluster.nodes.length, 1), "--rows": countRows(partitions), "--cuts": cluster.links?.length ?? 0 };
     queueMicrotask(this.#measure);
     return h("section", { key: "picture", "aria-label": t("cluster.picture") },
-      canControl(cluster) && this.#experiments.render(),
+      canControl(cluster) && [this.#experiments.render(), this.#experiments.instructions()],
       h("div", { class: "bar between" }, cluster.can_write && this.#producers.form(partitions), this.#selection.controls()),
       h("figure", { key: "figure", class: cluster.nodes.length > ROOMY_NODES ? "cluster crowded" : "cluster" },
         this.#producers.waiting(cluster),
@@ -84,7 +84,6 @@ export class ClusterPicture {
           [h("b", null, t("node", 1)), "node"],
           [h("span", { class: "badge role" }, t("controller")), "controller"],
           [h("span", { class: "lag late" }, t("cluster.lag", 2)), "lag"])),
-      canControl(cluster) && this.#experiments.instructions(),
       this.#changes.render(),
       h("p", { class: "quiet small" }, t(cluster.is_minikafka === false ? "cluster.noSegments" : "cluster.retention")));
   }

@@ -2,20 +2,24 @@
 //
 // A cluster does not list its producers by name. Others appear only as offsets that the page has not written.
 
-import { path, send } from "../api.js";
+import { act } from "../actions.js";
+import { get, path, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { report, select, state, wrappable } from "../parts.js";
+import { select, state, wrappable } from "../parts.js";
 import { obstacleIn } from "../views/nodes.js";
 import { partitionName } from "./wires.js";
 
 const MAX_RECORDS = 1000;
+const MAX_UNCONFIRMED = 20;
 const MAX_KEYS = 6;
 const LATE_MS = 1000;
 const COLOURS = 6;
 
 /** The acknowledged records of this page, oldest first. They stay while the reader visits other views. */
 const written = [];
+/** The records whose write has failed. The cluster may store them nevertheless, even much later. */
+const unconfirmed = [];
 /** The number of each key's colour. */
 const colours = new Map();
 
@@ -60,15 +64,23 @@ export class Producers {
       this.#late.add(body);
       this.#redraw();
     }, LATE_MS);
-    const place = await report(send("POST", path`/api/topics/${topic}/messages`, body));
-    clearTimeout(timer);
-    if (this.#late.delete(body)) this.#redraw();
-    this.#pending -= 1;
-    if (!place) return false;
-    if (!colours.has(key)) colours.set(key, colours.size % COLOURS);
-    if (written.push({ topic, topicId, key, ...place }) > MAX_RECORDS) written.shift();
-    this.#onWrite(written.at(-1));
-    return true;
+    const record = { topic, topicId, key, value };
+    try {
+      this.#note({ ...record, ...await send("POST", path`/api/topics/${topic}/messages`, body) });
+    } catch (error) {
+      if (unconfirmed.push(record) > MAX_UNCONFIRMED) unconfirmed.shift();
+      throw error;
+    } finally {
+      clearTimeout(timer);
+      this.#late.delete(body);
+      this.#pending -= 1;
+    }
+  }
+
+  #note(record) {
+    if (!colours.has(record.key)) colours.set(record.key, colours.size % COLOURS);
+    if (written.push(record) > MAX_RECORDS) written.shift();
+    this.#onWrite(record);
   }
 
   /** Say what the late writes wait for. */
@@ -78,14 +90,32 @@ export class Producers {
   }
 
   /** Look for new offsets of other producers. While a write is pending, a new offset may be the page's own. */
-  notice(partitions) {
+  async notice(partitions) {
     if (this.#pending) return;
     for (const each of partitions.filter(({ end }) => end !== null)) {
-      const before = this.#ends.get(idOf(each)) ?? each.end;
-      const own = ownRecords(each).filter(({ offset }) => offset >= before && offset < each.end);
-      if (each.end - before > own.length) this.#foreign.add(idOf(each));
-      this.#ends.set(idOf(each), each.end);
+      const [id, { end }] = [idOf(each), each];
+      const before = this.#ends.get(id) ?? end;
+      const isOwn = () => ownRecords(each).filter(({ offset }) => offset >= before && offset < end).length >= end - before;
+      this.#ends.set(id, end);
+      if (isOwn()) continue;
+      const isSuspect = unconfirmed.some(({ topicId }) => topicId === each.topic_id);
+      // If the records cannot be read, it stays unknown who has written them.
+      if (isSuspect && !await this.#claim(each, before).catch(() => false)) continue;
+      if (!isOwn()) this.#foreign.add(id);
+      this.#redraw();
     }
+  }
+
+  /** Read a partition from an offset on, and note the unconfirmed records that it has. */
+  async #claim(partition, from) {
+    const { topic, topic_id: id, index } = partition;
+    const { messages } = await get(path`/api/topics/${topic}/messages?partition=${index}&offset=${from}`);
+    for (const { offset, key, value } of messages) {
+      const found = unconfirmed.findIndex((each) => each.topicId === id && each.key === (key?.text ?? "") && each.value === value?.text);
+      if (found < 0 || ownRecords(partition).some((each) => each.offset === offset)) continue;
+      this.#note({ ...unconfirmed.splice(found, 1)[0], partition: index, offset });
+    }
+    return true;
   }
 
   render(partitions) {
@@ -108,7 +138,7 @@ export class Producers {
     const onsubmit = (event) => {
       event.preventDefault();
       const { topic, key, value } = Object.fromEntries(new FormData(event.target));
-      this.write(topics.get(topic), key, value);
+      act(() => this.write(topics.get(topic), key, value));
     };
     const field = (name, value) => h("label", null, t(name), h("input", { name, value, spellcheck: "false" }));
     const names = [...topics.keys()];

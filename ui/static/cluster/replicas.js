@@ -30,8 +30,8 @@ export function nodeBox(node, partitions, app) {
       controllerBadge(node, app.cluster),
       nodeState(node),
       cutFrom(node, app.cluster)),
-    topicsOf(node, partitions, app.cluster),
-    h("footer", { key: "footer" }, h("small", { class: "address" }, node.host && `${node.host}:${node.port}`), nodeActions(node, app)));
+    h("div", { key: "tools", class: "tools" }, h("small", { class: "address" }, node.host && `${node.host}:${node.port}`), nodeActions(node, app)),
+    topicsOf(node, partitions, app.cluster));
 }
 
 function cutFrom({ id }, { links = [] }) {

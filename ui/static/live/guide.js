@@ -2,9 +2,10 @@
 //
 // The reader clicks, and the page explains. The explanation of an experiment appears with its result.
 
+import { actionButton } from "../actions.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { chapterLink, report } from "../parts.js";
+import { chapterLink } from "../parts.js";
 import { changeNode, countVoters, linkButtons } from "../views/nodes.js";
 
 /** The time until the leader has answered the last fetch of a frozen follower, which would get the record. */
@@ -31,12 +32,8 @@ export class Guide {
   }
 
   /** Show the explanation if a new step is the result of an experiment. */
-  notice({ kind, values, state }) {
-    // Decide only once: the ledger changes, but the step stays true when the reader returns to it.
-    const { from = state.watermark, to = Infinity } = values;
-    const canLose = ["elect", "abandon", "truncate"].includes(kind);
-    if (canLose) values.isEarly ??= this.#ledger.hasRisked({ from, to });
-    const result = canLose && kind !== "elect" && values.isEarly ? "lose" : kind;
+  notice({ kind, values }) {
+    const result = (kind === "abandon" && values.isEarly) || (kind === "check" && values.lost) ? "lose" : kind;
     const finished = EXPERIMENTS.find((each) => each.result === result);
     if (!finished || this.#finished.has(finished.name)) return;
     // A replica also leaves in the other experiments.
@@ -84,7 +81,7 @@ export class Guide {
   }
 
   #earlyButton(state) {
-    return h("button", { onclick: () => this.#writeEarly(state) }, t("writeEarly"));
+    return actionButton(t("writeEarly"), () => this.#writeEarly(state));
   }
 
   /** One click does both, because a leader that is alone accepts records only for a few seconds. */
@@ -92,7 +89,7 @@ export class Guide {
     const followers = this.#app.cluster.nodes.filter(({ id, state }) => (
       id !== leader && replicas.includes(id) && state === "running"
     ));
-    for (const node of followers) report(changeNode(node, "pause", this.#app));
+    await Promise.all(followers.map((node) => changeNode(node, "pause", this.#app)));
     if (followers.length) await new Promise((resolve) => { setTimeout(resolve, LAST_FETCH_MS); });
     await this.#ledger.write(1);
   }

@@ -6,11 +6,12 @@
 //   consumers   [12  ]     | high watermark
 //
 // A box is one record. It appears in the row that it comes from, and moves to its own. A dot marks
-// the records that the reader has written.
+// the records that the reader has written, and ✕ those that the leader lacks.
 
 import { h, svg } from "../dom.js";
 import { number, t } from "../language.js";
 import { state as sign } from "../parts.js";
+import { divergence, isReplaced, ownRecords } from "./records.js";
 import { hasOffsets } from "./steps.js";
 
 const MAX_DIGITS = 6;
@@ -18,7 +19,7 @@ const MAX_DIGITS = 6;
 /** Sizes in rem. */
 const NARROW = 44;
 const BOX = { width: 3.1, gap: 0.4, height: 2.1 };
-const WIDE_ROW = { height: 3.9, top: 0.9, left: 9.5, halfCaption: 15.5 };
+const WIDE_ROW = { height: 3.4, top: 0.65, left: 9.5, halfCaption: 15.5 };
 const NARROW_ROW = { height: 5.8, top: 2.95, left: 0.5, halfCaption: 5 };
 const CONTROLS = 8.5;
 const CAPTION = 1.6;
@@ -50,7 +51,7 @@ export class Layout {
 export function picture(state, layout, controls) {
   const { width, columns, rowHeight } = layout;
   const end = Math.max(...Object.values(state.ends), state.watermark);
-  const first = Math.max(end - columns + 1, 0);
+  const first = Math.max(end - columns + 1, state.start ?? 0);
   const x = (offset) => layout.left + (offset - first) * (layout.boxWidth + layout.gap);
   const rows = rowsOf(state);
   const bottom = rows.length * rowHeight;
@@ -62,18 +63,16 @@ export function picture(state, layout, controls) {
         key: `band-${each.key}`,
         class: `band ${each.isLeader ? "leads" : ""} ${state.lacksMajority ? "stalled" : ""}`,
         x: 0.5,
-        y: index * rowHeight + 4.5,
+        y: index * rowHeight + 2.5,
         width: width - 1,
-        height: rowHeight - 9,
+        height: rowHeight - 5,
         rx: 8,
       })),
-      rows.map((each, index) => svg("g", { key: each.key, class: each.isDown ? "down" : null },
-        remark(each, first, layout, index * rowHeight + layout.top),
-        boxesOf(each, first, columns, state).map((box) => drawBox(box, layout, {
-          x: x(box.offset),
-          y: index * rowHeight + layout.top,
-          from: (each.source - index) * rowHeight,
-        })))),
+      rows.map((each, index) => svg("g", { key: each.key, "data-row": each.key },
+        remark(each, first, state, layout, index * rowHeight + layout.top),
+        svg("g", { key: "boxes", class: each.isDown ? "down" : null }, boxesOf(each, first, columns, state).map((box) => (
+          drawBox(box, layout, { x: x(box.offset), y: index * rowHeight + layout.top, from: (each.source - index) * rowHeight })
+        ))))),
       // Until a leader has reported its offsets, the high watermark is unknown.
       hasOffsets(state)
         && watermark(x(state.watermark) - layout.gap / 2, state.watermark, bottom, layout)),
@@ -84,7 +83,7 @@ export function picture(state, layout, controls) {
     }, label(each, state), each.node !== undefined && controls(each.node))));
 }
 
-/** The rows; `source` is the index of the row that records come from. */
+/** The rows; `source` is the index of the row that records come from, and `end` is undefined if it is unknown. */
 function rowsOf(state) {
   const { leader, replicas, ends, flushed, delivered, abandoned = 0, watermark: committed } = state;
   const leaderRow = replicas.indexOf(leader) + 1;
@@ -94,9 +93,9 @@ function rowsOf(state) {
     ...replicas.map((node, index) => ({
       key: `node-${node}`,
       node,
-      end: ends[node] ?? 0,
-      done: node === leader ? flushed : ends[node] ?? 0,
-      isLeader: node === leader,
+      end: ends[node],
+      done: node === leader ? flushed : ends[node],
+      isLeader: node === leader && !state.down.includes(node),
       isDown: state.down.includes(node),
       source: node === leader ? 0 : leaderRow || index + 1,
     })),
@@ -104,35 +103,44 @@ function rowsOf(state) {
   ];
 }
 
-/** Name the records to the left of the picture, where the reader would miss them. */
-function remark({ key, end, isDown }, first, { left, gap, boxHeight, isNarrow }, y) {
-  const isEmpty = isDown && end > 0 && end <= first;
+/** Name the records that have no boxes, where the reader would miss them. */
+function remark({ key, node, end }, first, { start = 0 }, { left, gap, boxHeight, isNarrow }, y) {
+  const text = (top, content) => svg("text", { key: "remark", class: "remark", x: left, y: top }, content);
   // On a narrow screen, the name of the row is above the boxes.
-  if (!isEmpty && !(key === "producers" && first > 0 && !isNarrow)) return null;
-  return svg("text", { key: "remark", class: "remark", x: left, y: isEmpty ? y + boxHeight / 2 : y - gap },
-    isEmpty ? t("hasRecords", end) : t("earlier", first));
+  if (key === "producers") {
+    return first > 0 && !isNarrow && text(y - gap, first > start ? t("earlier", first - start) : t("deletedBefore", start));
+  }
+  if (node === undefined) return null;
+  if (end === undefined) return text(y + boxHeight * 0.65, t("unknownRecords"));
+  return end > 0 && end <= first && end !== start && text(y + boxHeight * 0.65, t("hasRecords", end));
 }
 
-function boxesOf({ key, end, done }, first, columns, state) {
-  const { ends, leader, flushed, watermark: committed, isEarly, isOwn } = state;
-  const count = Math.max(Math.min(end - first, columns), 0);
-  return Array.from({ length: count }, (_, index) => {
+function boxesOf({ key, node, end = 0, done }, first, columns, state) {
+  const { ends, leader, flushed, watermark: committed, records = [] } = state;
+  const range = { from: first, to: Math.min(end, first + columns) };
+  const own = ownRecords(state, range, node);
+  const foreignFrom = key === "producers" ? ends[leader] : key === "consumers" ? Infinity : divergence(state, node);
+  return Array.from({ length: Math.max(range.to - first, 0) }, (_, index) => {
     const offset = first + index;
+    const isAbandoned = offset >= foreignFrom;
+    const record = key === "producers" && isAbandoned
+      ? records.find((each) => each.offset === offset && isReplaced(each, state))
+      : own.find((each) => each.offset === offset);
     return {
       key: `${key}-${offset}`,
       offset,
-      isDone: offset < done || (key === "producers" && offset < flushed && isEarly(offset)),
-      isCommitted: offset < committed,
-      isAbandoned: key === "producers" && offset >= ends[leader],
-      isOwn: isOwn?.(offset),
+      isDone: offset < done || (key === "producers" && offset < flushed && record?.isEarly),
+      isCommitted: offset < committed && !isAbandoned,
+      isAbandoned,
+      isOwn: Boolean(record),
       row: key,
     };
   });
 }
 
 function drawBox({ key, offset, isDone, isCommitted, isAbandoned, isOwn, row }, { boxWidth, boxHeight }, { x, y, from }) {
-  const classes = ["box", isDone ? "done" : "pending", isCommitted && "committed"];
-  const text = row === "producers" ? withResponse(offset, isAbandoned ? "✕" : isDone ? "✓" : "…") : shorten(offset);
+  const classes = ["box", isDone ? "done" : "pending", isCommitted && "committed", isAbandoned && "abandoned"];
+  const text = isAbandoned ? withSign(offset, "✕") : row === "producers" ? withSign(offset, isDone ? "✓" : "…") : shorten(offset);
   return svg("g", { key, class: "place", style: { transform: `translate(${x}px, ${y}px)` } },
     svg("g", {
       class: classes.filter(Boolean).join(" "),
@@ -155,8 +163,8 @@ function shorten(offset) {
   return text.length > MAX_DIGITS ? `…${text.slice(1 - MAX_DIGITS)}` : text;
 }
 
-/** Return an offset, if it is short, with a sign that says whether the producer has its response. */
-function withResponse(offset, sign) {
+/** Return an offset, if it is short, with a sign. */
+function withSign(offset, sign) {
   return `${offset < 1000 ? `${offset} ` : ""}${sign}`;
 }
 
@@ -187,6 +195,7 @@ function label({ key, node, isLeader, isDown }, { isr, leader, links, lacksMajor
 }
 
 /** The picture in one sentence, for screen readers. */
-function summary({ leader, isr, watermark: committed }) {
-  return t("pictureSummary", leader, isr, number(committed));
+function summary(state) {
+  const { leader, isr, down, watermark: committed } = state;
+  return t("pictureSummary", down.includes(leader) ? null : leader, isr, number(hasOffsets(state) ? committed : null));
 }

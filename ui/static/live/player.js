@@ -1,6 +1,6 @@
 // Plays the steps of a partition at a speed that people can follow, with pause and steps back.
 
-import { firstState, hasOffsets, onlyRecordsMove, stepsBetween } from "./steps.js";
+import { completed, firstStep, hasOffsets, onlyRecordsMove, stepsBetween } from "./steps.js";
 
 const MAX_STEPS = 500;
 /** The most states that are shown one by one; more of them are combined. */
@@ -14,26 +14,20 @@ export class Player {
   #count = 0;
   /** The number of the latest step that has been on screen. */
   #seen = 0;
-
-  /** Whether the last steps combine several changes, because there were too many to show each. */
-  isSampled = false;
+  /** The latest state, which may not be shown yet; undefined before the first one. */
+  latest;
 
   /** Add the latest state of the partition. Without a leader, the previous offsets stay. */
   add(found) {
-    const { flushed = 0, watermark = 0 } = this.#latest ?? {};
-    const state = hasOffsets(found) ? found : { ...found, flushed, watermark };
+    const state = completed(found, this.latest);
+    this.latest = state;
     // Until a leader has reported its offsets, there is nothing to compare with.
     if (!this.#steps.length || !hasOffsets(this.#steps[0].state)) {
-      this.#steps = [{ kind: "begin", values: {}, state: firstState(state), number: 0 }];
+      this.#steps = [{ ...firstStep(state), number: 0 }];
       return;
     }
     if (this.#waiting.length > MAX_WAITING) this.#waiting.pop();
     this.#waiting.push(state);
-  }
-
-  /** The latest state, which may not be shown yet. */
-  get #latest() {
-    return this.#waiting.at(-1) ?? this.#steps.at(-1)?.state;
   }
 
   /** The step on screen; undefined before the first state. */
@@ -49,7 +43,12 @@ export class Player {
   /** The time in ms from the first state that was not shown yet to the latest one. */
   get delay() {
     const next = this.#steps[this.#position + 1]?.state ?? this.#waiting[0];
-    return next ? this.#latest.time - next.time : 0;
+    return next ? this.latest.time - next.time : 0;
+  }
+
+  /** Whether the reader sees the latest step, and no state waits. */
+  get isAtEnd() {
+    return this.#position === this.#steps.length - 1 && !this.#waiting.length;
   }
 
   get canGoBack() {
@@ -59,6 +58,11 @@ export class Player {
   /** Go some steps back. */
   back(count = 1) {
     this.#position = Math.max(this.#position - count, 0);
+  }
+
+  /** Return to the newest step that has been on screen. */
+  toNewest() {
+    this.#position = Math.max(this.#steps.findIndex(({ number }) => number === this.#seen), this.#position);
   }
 
   /** Go one step forward; returns false if nothing has happened since. */
@@ -90,9 +94,12 @@ export class Player {
   #readNext() {
     const isBehind = this.#waiting.length > MAX_WAITING;
     const next = isBehind ? this.#waiting.at(-1) : this.#waiting[0];
-    this.isSampled = isBehind || next.is_sampled;
+    // A response may come after the state with its record. Only the response marks the record as the page's.
+    const records = next.records.map((each, index) => (
+      this.latest.records[index].hasFailed ? each : this.latest.records[index]
+    ));
     this.#waiting = isBehind ? [] : this.#waiting.slice(1);
-    for (const step of stepsBetween(this.#steps.at(-1).state, next)) {
+    for (const step of stepsBetween(this.#steps.at(-1).state, { ...next, records, is_sampled: isBehind || next.is_sampled })) {
       this.#steps.push({ ...step, number: ++this.#count });
     }
     const excess = Math.max(this.#steps.length - MAX_STEPS, 0);

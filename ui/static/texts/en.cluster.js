@@ -15,6 +15,8 @@ export default {
   "cluster.noReplicas": "This node stores no replica of the chosen topics.",
   "cluster.retention": "Retention deletes whole segments, oldest first. Brokers check it only every few minutes (5 by default).",
   "cluster.noSegments": "This cluster does not report its segments, so the picture ends at the partitions.",
+  "cluster.nodeAdded": (id) => `Node ${id} has joined the cluster.`,
+  "cluster.configsUnknown": "The node does not respond, so its configs cannot be read.",
 
   // Replicas
   "cluster.partition": (index) => `Partition ${index}`,
@@ -81,11 +83,9 @@ export default {
 
   "try.keys": "Keys choose partitions",
   "try.keys.text":
-    "Write the same keys several times, and then one of your own. The producer hashes the key, so a key always goes to "
-    + "the same partition, where its records stay in order. Here, a segment is full after about four records. From a "
-    + "partition's fourth segment on, retention deletes the oldest, but it is checked only every few minutes.",
-  "try.flow": "Watch a group drain a burst: Flow →",
+    "Write the same keys again, and then one of your own. A key's hash chooses its partition, where its records stay in "
+    + "order. Here, a segment holds about four records, and retention keeps three segments.",
+  "try.flow": "Drain a burst: Flow →",
   "try.writeKeys": (keys) => `Write ${keys.join(", ")}`,
   "try.end": "End, and delete its topic",
-  "try.busy": "Working …",
 };

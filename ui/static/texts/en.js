@@ -107,7 +107,6 @@ export default {
   internalProblems: (problems) => `${count(problems, "warning")} about internal topics`,
   linkIsCut: (from, to) => `nodes ${from} and ${to} cannot reach each other`,
   addNode: "Add a node",
-  addingNode: "Starting …",
   links: "Cut the link between two nodes: both keep running, but cannot reach each other.",
   cutLink: (from, to) => `Cut ${from} – ${to}`,
   restoreLink: (from, to) => `Restore ${from} – ${to}`,
@@ -429,7 +428,9 @@ export default {
   play: "Play",
   isPaused: "The picture is paused",
   earlier: (records) => `… ${count(records, "earlier record")}`,
-  hasRecords: (end) => `has ${end === 1 ? "record 0" : `records 0 to ${format(end - 1)}`}`,
+  deletedBefore: (start) => `the records before ${format(start)} are deleted`,
+  hasRecords: (end) => `its last record is ${format(end - 1)}`,
+  unknownRecords: "its records are unknown",
   stepBack: "Step back",
   stepForward: "Step forward",
   speed: "Speed",
@@ -447,6 +448,20 @@ export default {
   "step.begin": ({ canWrite }) => (
     `This is the partition now. ${canWrite ? "Write a record to see what happens to it." : "It shows each new record."}`
   ),
+  "step.unknown": () => "No leader responds, so the page cannot tell which records the replicas have.",
+  "step.send": ({ count: sent }) => `The page, as a producer, sends ${sent === 1 ? "a record" : count(sent, "record")}.`,
+  "step.respond": ({ offset }) => `The producer gets its response: record ${offset} is acknowledged.`,
+  "step.fail": () => "The producer gives up without an acknowledgement. It cannot know whether its record is stored.",
+  "step.check": ({ hasFailed, acknowledged, checked, lost }) => (
+    hasFailed
+      ? "The page cannot read the partition, so it cannot tell whether your records are there."
+      : `The page has read the partition, and looked for your records. ${lost ? `${count(lost, "record")} ${lost === 1 ? "is" : "are"} lost.`
+        : checked < acknowledged ? "Some cannot be read yet." : "None is lost."}`
+  ),
+  "step.delete": ({ to }) => (
+    `The oldest records are deleted, by retention or on request. This is no failure: the log now starts at offset ${format(to)}.`
+  ),
+  "step.majority": ({ lacksMajority }) => `A majority of the nodes can ${lacksMajority ? "no longer reach each other" : "reach each other again"}.`,
   "step.append": (step) => (
     isOne(step)
       ? `Record ${step.from} arrives at node ${step.node}, the leader. The producer waits for the response.`
@@ -558,11 +573,13 @@ export default {
   ledger: (records) => `Records you wrote here: ${format(records)} acknowledged.`,
   ledgerWaiting: (records) => `${count(records, "record")} without a response yet.`,
   ledgerFailed: (records) => (
-    `No response in time: ${count(records, "record")}, which may be stored or not.`
+    `Without an acknowledgement: ${count(records, "record")}, which may be stored or not.`
   ),
   ledgerAll: (total) => (
     total === 1 ? "This record is still there." : `All ${format(total)} are still there.`
   ),
+  ledgerDeleted: (records) => `The oldest ${records === 1 ? "has" : `${format(records)} have`} been deleted.`,
+  ledgerNone: (checked) => `${count(checked, "record")} checked, none lost.`,
   ledgerLost: (lost, total) => `${format(lost)} of ${count(total, "acknowledged record")} ${lost === 1 ? "is" : "are"} lost.`,
   checkRecords: "Check again",
 };

@@ -104,7 +104,6 @@ export default {
   internalProblems: (problems) => `내부 토픽에 대한 경고 ${problems}개`,
   linkIsCut: (from, to) => `노드 ${withParticle(from, "과/와")} ${subject(to)} 서로 통신하지 못합니다`,
   addNode: "노드 추가",
-  addingNode: "시작하는 중 …",
   links: "두 노드 사이의 연결을 끊어 보세요. 둘 다 계속 실행되지만 서로 통신하지 못합니다.",
   cutLink: (from, to) => `${from} – ${to} 끊기`,
   restoreLink: (from, to) => `${from} – ${to} 다시 연결`,
@@ -422,7 +421,9 @@ export default {
   play: "재생",
   isPaused: "그림이 일시 정지되었습니다",
   earlier: (count) => `… 이전 레코드 ${format(count)}개`,
-  hasRecords: (end) => `${records({ from: 0, to: end })}가 있습니다`,
+  deletedBefore: (start) => `${format(start)}번 앞의 레코드는 삭제되었습니다`,
+  hasRecords: (end) => `마지막 레코드는 ${format(end - 1)}번입니다`,
+  unknownRecords: "어떤 레코드가 있는지 알 수 없습니다",
   stepBack: "이전 단계",
   stepForward: "다음 단계",
   speed: "속도",
@@ -440,6 +441,20 @@ export default {
   "step.begin": ({ canWrite }) => (
     `파티션의 현재 모습입니다. ${canWrite ? "레코드를 써서 어떤 일이 일어나는지 살펴보세요." : "새 레코드가 도착하면 여기에 표시됩니다."}`
   ),
+  "step.unknown": () => "응답하는 리더가 없어서, 복제본에 어떤 레코드가 있는지 알 수 없습니다.",
+  "step.send": ({ count }) => `이 페이지가 프로듀서로서 레코드 ${format(count)}개를 보냅니다.`,
+  "step.respond": ({ offset }) => `프로듀서가 ${offset}번 레코드의 확인 응답을 받았습니다.`,
+  "step.fail": () => "프로듀서가 확인 응답을 받지 못한 채 포기했습니다. 레코드가 저장되었는지는 알 수 없습니다.",
+  "step.check": ({ hasFailed, acknowledged, checked, lost }) => (
+    hasFailed
+      ? "파티션을 읽을 수 없어서, 여기서 쓴 레코드가 남아 있는지 알 수 없습니다."
+      : `파티션을 읽어서 여기서 쓴 레코드를 찾아보았습니다. ${lost ? `${format(lost)}개가 유실되었습니다.`
+        : checked < acknowledged ? "일부는 아직 읽을 수 없습니다." : "유실된 레코드는 없습니다."}`
+  ),
+  "step.delete": ({ to }) => (
+    `가장 오래된 레코드가 보존 정책이나 요청에 따라 삭제되었습니다. 장애가 아닙니다. 이제 로그는 오프셋 ${format(to)}에서 시작합니다.`
+  ),
+  "step.majority": ({ lacksMajority }) => `노드의 과반수가 ${lacksMajority ? "더 이상 서로 통신할 수 없습니다" : "다시 서로 통신할 수 있습니다"}.`,
   "step.append": (step) => (
     `${records(step)}가 리더인 노드 ${step.node}에 도착했습니다. 프로듀서는 응답을 기다립니다.`
   ),
@@ -543,8 +558,10 @@ export default {
   ),
   ledger: (count) => `여기서 쓴 레코드: ${format(count)}개가 확인 응답을 받았습니다.`,
   ledgerWaiting: (count) => `레코드 ${count}개는 아직 응답을 기다립니다.`,
-  ledgerFailed: (count) => `레코드 ${count}개는 제때 응답을 받지 못해 저장되었는지 알 수 없습니다.`,
+  ledgerFailed: (count) => `레코드 ${count}개는 확인 응답을 받지 못해 저장되었는지 알 수 없습니다.`,
   ledgerAll: (total) => (total === 1 ? "이 레코드는 그대로 남아 있습니다." : `${format(total)}개가 모두 남아 있습니다.`),
+  ledgerDeleted: (count) => `그중 오래된 ${format(count)}개는 그 뒤에 삭제되었습니다.`,
+  ledgerNone: (checked) => `확인한 ${format(checked)}개 중 유실된 레코드는 없습니다.`,
   ledgerLost: (lost, total) => `확인 응답을 받은 레코드 ${format(total)}개 중 ${format(lost)}개가 유실되었습니다.`,
   checkRecords: "다시 확인",
 };

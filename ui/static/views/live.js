@@ -1,5 +1,6 @@
 // The live picture of one partition: records on their way, and what happens when a node fails.
 
+import { act, actionButton } from "../actions.js";
 import { get, listen, path, send } from "../api.js";
 import { h, render } from "../dom.js";
 import { t, time } from "../language.js";
@@ -8,7 +9,8 @@ import { Ledger } from "../live/ledger.js";
 import { Layout, picture } from "../live/picture.js";
 import { Player } from "../live/player.js";
 import { Readers } from "../live/readers.js";
-import { report, select, sentence, state as sign } from "../parts.js";
+import { tally } from "../live/records.js";
+import { errorState, select, state as sign } from "../parts.js";
 import { allLinks, canControl, countVoters, hasMajority, nodeActions } from "./nodes.js";
 
 const SPEEDS = { slow: 2500, normal: 900, fast: 120 };
@@ -44,7 +46,8 @@ export class LiveView {
   #ledger;
   #guide;
   #readers = null;
-  #latest = null;
+  /** The last report of the partition. */
+  #reported = null;
   #cluster = null;
   #returned = [];
   #isClosed = false;
@@ -68,6 +71,7 @@ export class LiveView {
     this.#partition = Number(partition);
     this.#resize = new ResizeObserver(() => this.#measure());
     this.#resize.observe(document.getElementById("main"));
+    addEventListener("keydown", this.#onKey);
     if (topic) this.#watch();
   }
 
@@ -75,6 +79,7 @@ export class LiveView {
     this.#isClosed = true;
     this.#source?.close();
     this.#resize.disconnect();
+    removeEventListener("keydown", this.#onKey);
     Object.values(this.#timers).forEach(clearTimeout);
   }
 
@@ -92,9 +97,9 @@ export class LiveView {
   render() {
     return [
       h("div", { class: "title" }, h("h1", null, t("live")), this.#topic && this.#choice()),
-      h("p", { class: "lead" }, t("liveLead")),
       !this.#topic && this.#topics?.length === 0 && this.#beginning(),
       ...this.renderLive(),
+      !this.#error && h("p", { key: "lead", class: "lead" }, t("liveLead")),
     ];
   }
 
@@ -108,9 +113,9 @@ export class LiveView {
     this.#noticeNodes();
     const step = this.#player?.current;
     return [
-      h("div", { role: "status" }, this.#error && sign("warning", sentence(this.#error))),
+      h("div", { role: "status" }, this.#error && errorState(this.#error)),
       step && h("div", { class: "live" },
-        h("section", { class: "stage", onkeydown: (event) => this.#onKey(event) }, this.#stage(step)),
+        h("section", { class: "stage" }, this.#stage(step)),
         h("section", { class: "guide" }, this.#guide.render(step.state, this.#canKill))),
       step && this.#readers.render(),
     ];
@@ -150,28 +155,24 @@ export class LiveView {
         replication_factor: replicas,
         configs: { "min.insync.replicas": String(Math.min(replicas, 2)) },
       };
-      if (await report(send("POST", "/api/topics", topic))) location.hash = path`#/live/${EXAMPLE}/0`;
+      await send("POST", "/api/topics", topic);
+      return { goTo: path`#/live/${EXAMPLE}/0` };
     };
     return h("p", null, t("noTopics"), " ", this.#app.cluster?.can_write
-      && h("button", { class: "main", onclick: create }, t("createExample")));
+      && actionButton(t("createExample"), create, { class: "main" }));
   }
 
   #stage(step) {
-    const isEarly = (offset) => this.#ledger.hasEarly({ from: offset, to: offset + 1 });
-    const isOwn = (offset) => this.#ledger.isOwn(offset, step.state);
-    // This is about the present, so a paused picture of an earlier step does not show it.
-    const lacksMajority = Boolean(this.#app.cluster) && !this.#isPaused && !hasMajority(this.#app.cluster);
+    const { state } = step;
     return [
-      h("div", { class: "sentence" },
+      h("div", { class: "sentence", "data-step": step.number },
         h("p", { "aria-live": this.#speed === "fast" ? "off" : "polite" },
           this.#describe(step)),
         h("small", { class: "quiet" }, this.#remarks(step).join(" · ")),
-        h("div", { role: "status" }, lacksMajority && sign("warning", t("lacksMajority")))),
-      this.#width > 0
-        && picture({ ...step.state, isEarly, isOwn, lacksMajority }, new Layout(this.#width, this.#rem, this.#canKill),
-          (node) => this.#nodeControls(node)),
+        h("div", { role: "status" }, state.lacksMajority && sign("warning", t("lacksMajority")))),
       this.#controls(),
-      this.#ledger.render(step.state),
+      this.#width > 0 && picture(state, new Layout(this.#width, this.#rem, this.#canKill), (node) => this.#nodeControls(node)),
+      state.records.length > 0 && this.#counts(tally(state)),
       this.#hasLinks && allLinks(this.#app),
       !this.#isDetailed && h("p", { key: "notDetailed" }, sign("warning", t("notDetailed"))),
       h("ol", { class: "history", "aria-label": t("history") }, this.#history()),
@@ -189,7 +190,7 @@ export class LiveView {
       this.#isPaused && t("isPaused"),
       time(state.time),
       delay > MIN_DELAY_MS && t("delayed", Math.round(delay / 1000)),
-      this.#player.isSampled && t("sampled"),
+      state.is_sampled && t("sampled"),
     ].filter(Boolean);
   }
 
@@ -201,20 +202,27 @@ export class LiveView {
   }
 
   /** Return the sentence of a step. */
-  #describe({ kind, values, state }) {
-    const { from = state.watermark, to = Infinity } = values;
-    // The response may come after the step. Once it was early, it stays so, even if the record is lost.
-    if (this.#ledger.hasEarly({ from, to })) values.isEarly ??= true;
-    if (kind === "stop") values.voters ??= countVoters(this.#app.cluster);
-    const canWrite = this.#app.cluster?.can_write ?? true;
-    return t(`step.${kind}`, { canWrite, hasFollowers: state.replicas.length > 1, ...values });
+  #describe({ kind, values }) {
+    return t(`step.${kind}`, { canWrite: this.#app.cluster?.can_write ?? true, ...values });
+  }
+
+  /** What had happened to the records of this page at a step. */
+  #counts({ acknowledged, waiting, failed, deleted, lost, found, checked }) {
+    const others = Object.entries({ ledgerDeleted: deleted, ledgerWaiting: waiting, ledgerFailed: failed });
+    const result = lost ? sign("error", t("ledgerLost", lost, acknowledged))
+      : checked > 0 && sign("ok", found === acknowledged ? t("ledgerAll", found) : t("ledgerNone", checked));
+    return h("div", { key: "ledger", class: "ledger" },
+      result && h("p", { key: "result" }, result),
+      h("p", { key: "counts" }, h("i", { class: "own" }), t("ledger", acknowledged),
+        others.map(([name, count]) => count > 0 && [" ", t(name, count)])),
+      h("button", { key: "check", onclick: () => this.#ledger.look() }, t("checkRecords")));
   }
 
   #controls() {
     const { can_write: canWrite } = this.#app.cluster ?? {};
     return h("div", { class: "bar controls" },
       h("div", { class: "group", role: "group", "aria-label": t("playback") },
-        h("button", { disabled: !this.#player.canGoBack, onclick: () => this.#back() }, t("stepBack")),
+        h("button", { "aria-disabled": !this.#player.canGoBack && "true", onclick: () => this.#back() }, t("stepBack")),
         h("button", { onclick: () => this.#pause(!this.#isPaused) }, t(this.#isPaused ? "play" : "pauseView")),
         h("button", { onclick: () => this.#forward() }, t("stepForward")),
         select({
@@ -225,15 +233,15 @@ export class LiveView {
           },
         }, Object.keys(SPEEDS).map((name) => [name, t(`speed.${name}`)]), this.#speed)),
       canWrite && h("div", { class: "group end" },
-        h("button", { class: "main", onclick: () => this.#ledger.write() }, t("writeRecord")),
-        h("button", { "aria-pressed": String(this.#isSteady), onclick: () => this.#writeSteadily() },
+        // It is never busy: the reader may write more records while one waits.
+        h("button", { class: "main", onclick: () => act(() => this.#write()) }, t("writeRecord")),
+        h("button", { "aria-pressed": String(this.#isSteady), onclick: () => act(() => this.#writeSteadily()) },
           t(this.#isSteady ? "stopWriting" : "writeSteadily"))));
   }
 
   #nodeControls(id) {
     const node = this.#app.cluster?.nodes.find((each) => each.id === id);
-    // The reader may have left the view before the node has started.
-    return node && nodeActions(node, this.#app, () => this.#isClosed || this.#toPresent());
+    return node && nodeActions(node, this.#app, () => this.#showNode(id));
   }
 
   #watch() {
@@ -249,7 +257,7 @@ export class LiveView {
         this.#app.redraw();
       } else this.#readOffsets();
     });
-    this.#timers.play = setTimeout(() => this.#play(), SPEEDS[this.#speed]);
+    this.#wait();
   }
 
   /**
@@ -261,12 +269,13 @@ export class LiveView {
     const key = `${name}/${this.#partition}`;
     let visit = visited.get(key);
     if (!visit || (visit.topicId && topicId && visit.topicId !== topicId)) {
-      const ledger = new Ledger(name, this.#partition, this.#app);
+      const ledger = new Ledger(name, this.#partition);
       visit = { player: new Player(), ledger, guide: new Guide(ledger, this.#app, this.#experiment) };
       visited.set(key, visit);
     }
     visit.topicId ??= topicId;
     ({ player: this.#player, ledger: this.#ledger, guide: this.#guide } = visit);
+    this.#ledger.onChange = () => this.#isClosed || this.#update();
   }
 
   /** Apache Kafka does not report each step, but where the partition is. */
@@ -275,54 +284,58 @@ export class LiveView {
       const { topic_id, partitions } = await get(path`/api/topics/${this.#topic}`);
       // The stream has returned meanwhile, and has newer states; or the reader has left the view.
       if (this.#isOpen || this.#isClosed) return;
-      const { leader, leader_epoch: epoch, replicas, isr, end_offset: end } = partitions[this.#partition];
+      const found = partitions[this.#partition];
+      if (!found) throw new Error(`topic '${this.#topic}' has no partition ${this.#partition}`);
+      const { leader, leader_epoch: epoch, replicas, isr, start_offset: start, end_offset: end } = found;
       [this.#isDetailed, this.#error] = [false, null];
       if (end !== null || leader === null) {
         const ends = end === null ? {} : Object.fromEntries(isr.map((node) => [node, end]));
-        this.#add({
-          topic_id, leader, epoch, replicas, isr, ends, flushed: end, watermark: end, time: Date.now(),
-        });
+        this.#add({ topic_id, leader, epoch, replicas, isr, start, ends, flushed: end, watermark: end, time: Date.now() });
       }
       this.#app.redraw();
     } catch (error) {
       if (this.#isOpen) return;
       // The frame of the page reports that the server does not respond.
-      this.#error = error instanceof TypeError ? null : error.message;
+      this.#error = error instanceof TypeError ? null : error;
       this.#app.redraw();
     }
   }
 
   #add(found) {
-    const previous = this.#latest;
-    const replicas = [...found.replicas].sort((a, b) => a - b);
-    const isr = [...found.isr].sort((a, b) => a - b);
-    const down = this.#stopped(replicas, isr, previous?.isr ?? isr);
-    this.#latest = { ...found, replicas, isr, down, links: this.#links };
-    const player = this.#player;
+    const [previous, player] = [this.#reported, this.#player];
+    const [replicas, isr] = [found.replicas, found.isr].map((ids) => ids.toSorted((a, b) => a - b));
+    this.#reported = { ...found, replicas, isr };
     this.#recall(found.topic_id);
-    this.#player.add(this.#latest);
-    if (previous && previous.leader !== found.leader && found.leader !== null) {
-      this.#ledger.noticeLeader(found.epoch);
-    }
+    this.#update(found.time, previous?.isr);
+    this.#ledger.notice(this.#player.latest);
     if (!previous || player !== this.#player) {
       this.#app.redraw();
       this.#measure();
     }
   }
 
-  /** Show at once what has happened to nodes and links, even if the partition does not change. */
-  #noticeNodes() {
-    if (!this.#latest || this.#app.cluster === this.#cluster) return;
-    const { replicas, isr, down, links } = this.#latest;
-    const now = { down: this.#stopped(replicas, isr, isr), links: this.#links };
-    if (JSON.stringify(now) === JSON.stringify({ down, links })) return;
-    this.#latest = { ...this.#latest, ...now, time: Date.now() };
-    this.#player.add(this.#latest);
+  /** Give the player all that is known now: the partition, the nodes, and the records of this page. */
+  #update(time = Date.now(), previousIsr = this.#reported?.isr) {
+    if (!this.#reported) return;
+    const { records, check } = this.#ledger;
+    this.#player.add({ ...this.#reported, ...this.#nodes(previousIsr), records, check, time });
   }
 
-  /** The pairs of nodes whose link the reader has cut. */
-  get #links() {
-    return this.#app.cluster?.links ?? [];
+  /** Show what has happened to nodes and links, even if the partition does not change. */
+  #noticeNodes() {
+    if (!this.#reported || this.#app.cluster === this.#cluster) return;
+    const isNew = ([name, value]) => JSON.stringify(value) !== JSON.stringify(this.#player.latest[name]);
+    if (Object.entries(this.#nodes(this.#reported.isr)).some(isNew)) this.#update();
+  }
+
+  #nodes(previousIsr) {
+    const { cluster } = this.#app;
+    return {
+      down: this.#stopped(this.#reported.replicas, this.#reported.isr, previousIsr),
+      links: cluster?.links ?? [],
+      voters: countVoters(cluster),
+      lacksMajority: Boolean(cluster) && !hasMajority(cluster),
+    };
   }
 
   /** Return the replicas whose nodes do not run. */
@@ -339,10 +352,19 @@ export class LiveView {
 
   /** Show the next step, and wait as long as the speed says. */
   #play() {
-    clearTimeout(this.#timers.play);
     if (this.#isPaused) return;
-    if (this.#next()) this.#drawStep();
-    else if (this.#isSteady && !this.#ledger.isWaiting && !document.hidden) this.#ledger.write();
+    let isNew = this.#next();
+    if (!isNew && this.#isSteady && !this.#ledger.isWaiting && !document.hidden) {
+      this.#ledger.write().catch(() => {}); // A step shows the failure.
+      isNew = this.#next();
+    }
+    // Before a leader has reported, the only step is replaced by each state.
+    if (isNew || this.#player.current?.number === 0) this.#drawStep();
+    this.#wait();
+  }
+
+  #wait() {
+    clearTimeout(this.#timers.play);
     const factor = LONG_STEPS[this.#player.current?.kind] ?? 1;
     this.#timers.play = setTimeout(() => this.#play(), SPEEDS[this.#speed] * factor);
   }
@@ -360,7 +382,6 @@ export class LiveView {
     this.#player.combineRecords(this.#ledger.end);
     if (!this.#player.forward()) return false;
     this.#guide.notice(this.#player.current);
-    this.#describe(this.#player.current); // Later, the ledger may know more than the reader at this step.
     return true;
   }
 
@@ -370,10 +391,26 @@ export class LiveView {
     this.#pause(true);
   }
 
-  /** Show the latest step, so that the reader sees what a change of a node does. */
-  #toPresent() {
-    while (this.#next());
-    this.#pause(false);
+  /** Go to the step at which the reader has stopped or started a node. The steps after it are its results. */
+  #showNode(id) {
+    if (this.#isClosed) return; // A node takes a while to start.
+    const isDown = this.#player.latest.down.includes(id);
+    this.#player.toNewest();
+    while (this.#player.current.state.down.includes(id) !== isDown && this.#next());
+    this.#isPaused = false;
+    this.#wait();
+    this.#app.redraw();
+  }
+
+  /** Write a record, and show that at once unless the picture is behind. */
+  #write() {
+    const wasAtEnd = this.#player.isAtEnd;
+    const written = this.#ledger.write();
+    if (wasAtEnd && this.#next()) {
+      this.#drawStep();
+      this.#wait();
+    }
+    return written;
   }
 
   #pause(isPaused) {
@@ -382,16 +419,15 @@ export class LiveView {
     this.#app.redraw();
   }
 
-  #onKey(event) {
-    if (event.target.closest("select, input")) return;
-    if (event.key === "ArrowLeft") this.#back();
-    else if (event.key === "ArrowRight") this.#forward();
-  }
+  #onKey = ({ key, target, altKey, ctrlKey, metaKey }) => {
+    if (!this.hasPicture || altKey || ctrlKey || metaKey || target.closest("select, input")) return;
+    if (key === "ArrowLeft") this.#back();
+    else if (key === "ArrowRight") this.#forward();
+  };
 
   /** Write a record whenever all steps of the previous one were shown. */
   #writeSteadily() {
     this.#isSteady = !this.#isSteady;
-    this.#app.redraw();
   }
 
   /** Fit the picture into the page. */

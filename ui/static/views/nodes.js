@@ -1,10 +1,11 @@
 // The states of nodes, and buttons for clusters that `minikafka cluster` has started: they stop, pause and
 // start nodes, and cut the links between them.
 
+import { actionButton } from "../actions.js";
 import { path, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { report, state } from "../parts.js";
+import { state } from "../parts.js";
 
 const MAX_LINKS = 10;
 const ACTIONS = { running: ["kill", "pause"], paused: ["resume", "kill"], unavailable: ["start"] };
@@ -17,11 +18,9 @@ const RESULTS = { kill: "unavailable", pause: "paused", resume: "running", start
 export function nodeActions(node, app, onChange) {
   if (!node.is_ours || !app.cluster.can_write) return null;
   return h("div", { class: "buttons" }, (ACTIONS[node.state] ?? []).map((action) => (
-    h("button", {
-      key: action,
-      "aria-label": `${t(action)}: ${t("node", node.id)}`,
-      onclick: () => report(changeNode(node, action, app, onChange)),
-    }, t(action))
+    actionButton(t(action), () => changeNode(node, action, app).then(onChange), {
+      key: action, "aria-label": `${t(action)}: ${t("node", node.id)}`,
+    })
   )));
 }
 
@@ -30,12 +29,8 @@ export function linkButtons(pairs, app) {
   const cut = new Set((app.cluster.links ?? []).map(String));
   return h("div", { class: "buttons" }, pairs.map(([from, to]) => {
     const isCut = cut.has(String([from, to]));
-    const link = { from, to, is_cut: !isCut };
-    return h("button", {
-      key: `${from}-${to}`,
-      "aria-pressed": isCut ? "true" : null,
-      onclick: () => report(send("POST", "/api/links", link).then(app.reload)),
-    }, t(isCut ? "restoreLink" : "cutLink", from, to));
+    const change = async () => { await send("POST", "/api/links", { from, to, is_cut: !isCut }); };
+    return actionButton(t(isCut ? "restoreLink" : "cutLink", from, to), change, { key: `${from}-${to}`, "aria-pressed": isCut && "true" });
   }));
 }
 
@@ -45,7 +40,7 @@ export function allLinks(app) {
   const pairs = nodes.flatMap(({ id }) => (
     nodes.filter((other) => other.id > id).map((other) => [id, other.id])
   ));
-  return pairs.length > 0 && pairs.length <= MAX_LINKS && h("div", { key: "links", class: "links" },
+  return pairs.length > 0 && pairs.length <= MAX_LINKS && h("div", { key: "links", class: "links", title: t("links") },
     h("p", { class: "quiet" }, t("links")), linkButtons(pairs, app));
 }
 
@@ -70,7 +65,7 @@ export function countVoters(cluster, failing = null) {
 }
 
 /** Kill, pause, resume or start a node. */
-export async function changeNode(node, action, app, onChange = () => {}) {
+export async function changeNode(node, action, app) {
   await send("POST", path`/api/nodes/${node.id}/${action}`);
   // The answer of /api/cluster takes seconds if other nodes are frozen.
   const nodes = app.cluster.nodes.map((each) => (
@@ -78,8 +73,6 @@ export async function changeNode(node, action, app, onChange = () => {}) {
   ));
   app.cluster = { ...app.cluster, nodes };
   app.redraw();
-  onChange();
-  await app.reload();
 }
 
 /** Whether two nodes run, and the link between them is not cut. A node that is not among the nodes counts as running. */
@@ -112,6 +105,12 @@ export function obstacleIn(cluster) {
   if (!hasMajority(cluster)) return t("wait.majority");
   if (down.length) return t("wait.nodes", down);
   return cluster.links?.length ? t("wait.link", ...cluster.links[0]) : t("wait.replicas");
+}
+
+/** Return a partition without its leader if that does not run: the metadata name it until a controller replaces it. */
+export function withRunningLeader(partition, cluster) {
+  const isDown = cluster?.nodes.some(({ id, state: found }) => id === partition.leader && found !== "running");
+  return isDown ? { ...partition, leader: null } : partition;
 }
 
 /** Return a badge if the node is the controller. */

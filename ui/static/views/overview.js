@@ -1,14 +1,15 @@
 // The first page, with the picture of the cluster and its problems, and the page of a node.
 
+import { actionButton } from "../actions.js";
 import { Polled, path, poll, send } from "../api.js";
 import { ClusterPicture } from "../cluster/picture.js";
 import { legend, topicsOf } from "../cluster/replicas.js";
 import { Selection } from "../cluster/selection.js";
 import { h } from "../dom.js";
 import { number, t } from "../language.js";
-import { facts, report, sentence, state } from "../parts.js";
+import { facts, loading, sentence, state } from "../parts.js";
 import { configTable } from "./configs.js";
-import { allLinks, canControl, controllerBadge, hasController, hasMajority, nodeState } from "./nodes.js";
+import { canControl, controllerBadge, hasController, hasMajority, nodeState } from "./nodes.js";
 import { queueLink, queueWarnings } from "./queues.js";
 
 const MAX_QUEUE_WARNINGS = 5;
@@ -18,7 +19,6 @@ const [PAUSE_PER_QUEUE_MS, MAX_PAUSE_MS] = [100, 60_000];
 /** The first page. */
 export class OverviewView {
   #app;
-  #isAdding = false;
   #picture;
   #queues;
   #queuesReadMs = 0;
@@ -51,7 +51,7 @@ export class OverviewView {
 
   render() {
     const { cluster } = this.#app;
-    if (!cluster) return [h("h1", { class: "unseen" }, t("overview")), h("p", { class: "quiet" }, t("loading"))];
+    if (!cluster) return [h("h1", { class: "unseen" }, t("overview")), loading(this.#app)];
     const problems = problemsOf(cluster);
     const warnings = [...problems, ...this.#queueProblems(cluster.problems.length + problems.length > 0)];
     const internal = cluster.internal_problems;
@@ -63,16 +63,12 @@ export class OverviewView {
         internal.length > 0 && h("details", { key: "internal" }, h("summary", null, t("internalProblems", internal.length)),
           internal.map((each) => h("p", null, state("warning", sentence(each)))))),
       this.#picture.render(),
-      canControl(cluster) && h("section", { key: "nodes", class: "bar between" },
-        allLinks(this.#app),
-        h("button", { disabled: this.#isAdding, onclick: () => this.#add() },
-          t(this.#isAdding ? "addingNode" : "addNode"))),
+      canControl(cluster) && h("p", { key: "add" }, actionButton(t("addNode"), addNode)),
       h("section", { class: "invitation" },
         h("h2", null, t(isSingle ? "singleInvitation" : "liveInvitation")),
         h("p", null, isSingle ? t("singleInvitationText") : t("liveInvitationText", canControl(cluster))),
         h("p", null, h("a", { class: "button main", href: "#/live" }, t("liveOpen")))),
-      h("p", { class: "quiet small" }, t("clusterLine", cluster.name, cluster.cluster_id ?? "–"),
-        !cluster.can_write && [" · ", t("readOnly")]),
+      h("p", { class: "quiet small" }, t("clusterLine", cluster.name, cluster.cluster_id ?? "–")),
     ];
   }
 
@@ -83,14 +79,11 @@ export class OverviewView {
     const more = all.length - MAX_QUEUE_WARNINGS;
     return more > 0 ? [...all.slice(0, -more), h("a", { href: "#/queues" }, t("moreQueueWarnings", more))] : all;
   }
+}
 
-  async #add() {
-    this.#isAdding = true;
-    this.#app.redraw();
-    await report(send("POST", "/api/nodes"));
-    this.#isAdding = false;
-    this.#app.reload();
-  }
+async function addNode() {
+  const { id } = await send("POST", "/api/nodes");
+  return { done: t("cluster.nodeAdded", id) };
 }
 
 /** One node with its replicas and its configs. */
@@ -114,13 +107,21 @@ export class NodeView {
 
   async load() {
     this.#selection.load();
+    // Only the node itself has its configs, and the page already says if it does not run.
+    const { nodes } = await poll("/api/cluster");
+    if (this.#isDown(nodes)) return "down";
     this.#rows = await poll(path`/api/configs/broker/${this.#id}`);
     return this.#rows ?? "denied";
+  }
+
+  #isDown(nodes) {
+    return nodes.some((each) => String(each.id) === this.#id && each.state !== "running");
   }
 
   render() {
     const { cluster } = this.#app;
     const node = cluster?.nodes.find((each) => String(each.id) === this.#id);
+    const isDown = this.#isDown(cluster?.nodes ?? []);
     return [
       h("p", { class: "path" }, h("a", { href: "#/overview" }, t("overview"))),
       h("h1", null, t("node", this.#id)),
@@ -128,7 +129,8 @@ export class NodeView {
         h("p", null, nodeState(node), controllerBadge(node, cluster)),
         facts(
           [t("address"), node.host ? `${node.host}:${node.port}` : "–"],
-          [t("leads"), withInternal(node.leads, node.internal_leads)],
+          // Without a controller, the metadata name the last leader for ever.
+          [t("leads"), isDown ? number(0) : withInternal(node.leads, node.internal_leads)],
           [t("replicas"), withInternal(node.replicas, node.internal_replicas)],
         ),
         h("div", { class: "title" }, h("h2", null, t("replicas")), this.#selection.controls()),
@@ -136,8 +138,8 @@ export class NodeView {
           this.#selection.notes(),
           topicsOf(node, this.#selection.partitions, cluster),
           legend(cluster, this.#selection.partitions))),
-      h("h2", null, t("configs")),
-      this.#rows !== undefined && this.#configs(this.#rows),
+      node && h("h2", null, t("configs")),
+      isDown ? h("p", { class: "quiet" }, t("cluster.configsUnknown")) : this.#rows !== undefined && this.#configs(this.#rows),
     ];
   }
 }

@@ -9,6 +9,7 @@ import { deletedRecords } from "../records/deleted.js";
 import { recordForm } from "../records/write.js";
 import { configTable } from "./configs.js";
 import { groupTable } from "./groups.js";
+import { withRunningLeader } from "./nodes.js";
 import { RecordsPart } from "./records.js";
 
 const PARTS = ["records", "partitions", "groups", "configs"];
@@ -76,7 +77,7 @@ export class TopicView {
 
   #content(topic) {
     if (this.#part === "partitions") {
-      return this.#partitions.render(topic.partitions, (row) => row.index);
+      return this.#partitions.render(topic.partitions.map((row) => withRunningLeader(row, this.#app.cluster)), (row) => row.index);
     }
     if (this.#part === "groups") {
       return [

@@ -17,7 +17,6 @@ const HEALTHY = {
   flushed: 17,
   watermark: 16,
   delivered: 16,
-  isEarly: () => false,
 };
 const AFTER_FAILOVER = { ...HEALTHY, leader: 2, isr: [2, 3], down: [1], ends: { 1: 14, 2: 17, 3: 16 } };
 const AFTER_LOSS = { ...AFTER_FAILOVER, ends: { 1: 17, 2: 16, 3: 16 }, flushed: 16, abandoned: 17 };
