@@ -19,6 +19,7 @@ pytestmark = [
 ]
 
 API = "./static/api.js"
+SCREENS = ({"width": 1024, "height": 768}, {"width": 1280, "height": 600})
 PAGE_SIZE = "[document.documentElement.scrollWidth, document.documentElement.scrollHeight]"
 OVERFLOWING = """() => [...document.querySelectorAll(".worker, .strip, .figures, .keys, button")]
     .filter((each) => each.scrollWidth > each.clientWidth || each.scrollHeight > each.clientHeight)
@@ -89,8 +90,10 @@ def page(ui: Ui, admin: AdminClient) -> Iterator[Page]:
 def test_the_story_fits_a_projector_and_agrees_with_the_cluster(page):
     def check_layout() -> None:
         for _ in ("en", "ko"):
-            assert page.evaluate(PAGE_SIZE) == list(PROJECTOR.values())
-            assert page.evaluate(OVERFLOWING) == []
+            for screen in SCREENS:
+                page.set_viewport_size(screen)
+                assert page.evaluate(PAGE_SIZE) == list(screen.values())
+                assert page.evaluate(OVERFLOWING) == []
             assert page.locator("body").evaluate(SMALLEST_TEXT) >= 16
             page.locator(".switches button").first.dispatch_event("click")
 
@@ -145,6 +148,7 @@ def test_the_sentence_follows_from_the_state(ui):
         ({"rate": 100, "owners": [1, 1, 2]}, "uneven", None),
         ({"rate": 100, "work_ms": 10}, "level", None),
         ({"room": 0}, "full", None),
+        ({"room": 0, "events": [{"kind": "second"}]}, "full", None),
         ({"group_state": "PreparingRebalance", "tried": ["add"]}, "rebalancing", None),
         ({"group_state": None}, "noCoordinator", None),
         ({"waited_s": 3, "unacknowledged": 90}, "blocked", None),

@@ -62,6 +62,8 @@ class Run:
         self._numbers = count(1)
         self._owners: list[int | None] = [None] * PARTITIONS
         """The number of each partition's member; during a rebalance, the previous one."""
+        self._leaders: list[Fields] = [{}] * PARTITIONS
+        """The `leader` of each partition, as soon as the metadata have the topic."""
         self._joined: set[int] = set()
         """The members that took part in the last rebalance."""
         self._group_state: str | None = EMPTY
@@ -83,6 +85,8 @@ class Run:
 
     def describe(self) -> Fields:
         """Return the state, and let a paused run continue. Times are seconds since the start."""
+        if self._is_paused() and self._sender.rate:
+            self._note("resume")
         now_s = self._asked_s = self._loop.time()
         ledger, sender = self._ledger, self._sender
         return {
@@ -97,8 +101,10 @@ class Run:
             "waited_s": round(sender.waited_s(now_s), 1),
             "group_state": self._group_state,
             "partitions": [
-                asdict(offsets) | {"member": owner}
-                for offsets, owner in zip(ledger.partitions, self._owners, strict=True)
+                asdict(offsets) | {"member": owner} | leader
+                for offsets, owner, leader in zip(
+                    ledger.partitions, self._owners, self._leaders, strict=True
+                )
             ],
             "members": [self._member_row(*each) for each in self._members.items()],
             "second": self._second and self._second_positions,
@@ -208,13 +214,15 @@ class Run:
             await asyncio.sleep(SAMPLE_S)
 
     async def _watch_topic(self) -> None:
-        """Raise ValueError if the topic is deleted. A single node may be behind, so ask again."""
+        """Note the leaders; raise ValueError if the topic is deleted."""
         misses = 0
-        while misses < MAX_MISSES:
+        while misses < MAX_MISSES:  # A single node may be behind.
             await asyncio.sleep(TOPIC_CHECK_S)
             if not self._is_paused() and (cluster := await or_nothing(self._reader.fresh(), 1)):
                 topic = cluster.topics.get(self.sandbox.topic)
                 misses = 0 if topic and topic.id == self.sandbox.topic_id else misses + 1
+                if topic and not misses:
+                    self._leaders = [{"leader": e.leader} for e in topic.partitions[:PARTITIONS]]
         raise ValueError(TOPIC_DELETED)
 
     async def _read_group(self) -> str:

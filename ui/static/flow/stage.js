@@ -6,9 +6,9 @@
 
 import { h } from "../dom.js";
 import { number, t } from "../language.js";
-import { idleMembers, isBlocked, secondsLeft, sum, waitingIn } from "./story.js";
+import { idleMembers, isBlocked, isHeldBack, secondsLeft, sum, waitingIn } from "./story.js";
 
-/** The uncommitted records that fill their part of a column: those of one commit interval, at first. */
+/** The uncommitted records that fill the width of a column: those of one commit interval, at first. */
 const FULL_UNCOMMITTED = 150;
 const STRIPE_RECORDS = 100;
 
@@ -18,12 +18,14 @@ export function stage(run, limits, button, nodes) {
   // The scale changes only in steps of a burst, so that a bar falls when its backlog does.
   const step = limits.burst / partitions.length;
   const top = step * Math.max(Math.ceil(Math.max(...partitions.map(waitingIn)) / step - 0.15), 1);
+  const fullOpen = Math.max(FULL_UNCOMMITTED, ...partitions.map(({ position, committed }) => position - committed));
   const unassigned = members.filter((each) => !partitions.some(({ member }) => member === each.number));
   return h("div", { class: "machine" },
     producer(run, limits, button),
     partitions.map((each, index) => [
-      pipe("in", index, isBlocked(run) ? "blocked" : run.rate > 0 && run.room > 0 && "moving"),
-      column(each, index, top, run.second?.[index]),
+      pipe("in", index, isBlocked(run) || each.leader === null ? "blocked" : run.rate > 0 && run.room > 0 && "moving"),
+      leaderOf(each, index),
+      column(each, index, top, fullOpen, run.second?.[index]),
       pipe("out", index, outflow(run, each)),
     ]),
     h("div", { key: "keys", class: "keys" }, nodes,
@@ -44,7 +46,7 @@ export function stage(run, limits, button, nodes) {
 function producer(run, limits, button) {
   return h("section", { key: "producer", class: "strip producer" },
     h("h2", null, t("flow.producer")),
-    stepper(button, "rate", "rate", limits.rates, run.rate),
+    stepper(button, "rate", "rate", limits.rates, run.rate, isHeldBack(run)),
     button("burst", t("flow.burst", limits.burst), { isEnabled: run.room >= limits.burst }));
 }
 
@@ -56,12 +58,13 @@ function group(run, limits, button) {
 }
 
 /** A setting between two buttons, which choose its neighbours among `choices`. */
-function stepper(button, action, field, choices, value) {
+function stepper(button, action, field, choices, value, isLimited = false) {
   const step = (sign, by, label) => {
     const next = choices[choices.indexOf(value) + by];
     return button(action, sign, { body: { [field]: next }, isEnabled: next !== undefined, label: t(`flow.${action}.${label}`) });
   };
-  return h("p", { class: "stepper" }, step("−", -1, "less"), h("span", null, t(`flow.${action}`, value)), step("+", 1, "more"));
+  const text = isLimited ? h("span", { class: "limited" }, t("flow.heldBack", value)) : h("span", null, t(`flow.${action}`, value));
+  return h("p", { class: "stepper" }, step("−", -1, "less"), text, step("+", 1, "more"));
 }
 
 function outflow({ members, group_state: state }, partition) {
@@ -74,23 +77,30 @@ function pipe(end, index, kind) {
   return h("i", { key: `${end} ${index}`, class: `pipe ${end} ${kind || "still"}`, style: { "grid-column": index + 1 }, "aria-hidden": "true" });
 }
 
+/** The node that takes the records of a partition; undefined until the cluster has named it. */
+function leaderOf({ leader }, index) {
+  const [role, node] = leader === null ? ["", t("noLeader")] : [t("leader"), t("node", leader)];
+  return leader !== undefined && h("p", { key: `leader ${index}`, class: leader === null ? "leads none" : "leads", style: { "grid-column": index + 1 } },
+    h("span", null, role), " ", h("b", null, node));
+}
+
 /** A partition. The next record to do is always at the same height, so the backlog is a bar above it. */
-function column(partition, index, top, second) {
+function column(partition, index, top, fullOpen, second) {
   const { end, position, committed } = partition;
   const [waiting, open] = [waitingIn(partition), position - committed];
   const figure = (name, value) => h("b", null, h("span", { class: "unseen" }, `${t(`flow.key.${name}`)}: `), h("data", { value }, number(value)));
   const style = {
     "grid-column": index + 1,
     "--waiting": waiting / top,
-    "--open": Math.min(open / FULL_UNCOMMITTED, 1),
+    "--open": open / fullOpen,
     // The stripes belong to offsets, so they sink as records are done.
     "--stripe": STRIPE_RECORDS / top,
     "--sunk": position / top,
   };
   return h("section", { key: `log ${index}`, class: "log", style },
     h("h3", null, t("cluster.partition", index)),
-    h("div", { class: waiting / top > 0.45 ? "waiting tall" : "waiting" }, h("i"), figure("waiting", waiting)),
-    h("div", { class: open ? "open" : "open none" }, figure("open", open)),
+    h("div", { class: "waiting" }, h("i"), figure("waiting", waiting)),
+    h("div", { class: "open" }, figure("open", open)),
     h("div", { class: "committed" }, h("span", { class: "unit", "aria-hidden": "true" }, t("flow.offset"), " "), figure("committed", committed)),
     second !== undefined && h("p", { class: "second", style: { "--read": second / Math.max(end, 1) } },
       t("flow.secondAt"), " ", h("data", { value: second }, number(second))));

@@ -9,6 +9,8 @@ const NORMAL_BACKLOG_S = 1.5;
 const MIN_BACKLOG = 20;
 /** A second group that is this close to the end of the log has caught up. */
 const NEAR_END = 100;
+/** For this long after a pause, the sentence explains it. */
+const RESUMED_S = 10;
 
 export function sum(values) {
   return values.reduce((total, each) => total + each, 0);
@@ -28,14 +30,27 @@ export function isBlocked(run) {
   return run.waited_s >= LONG_WAIT_S;
 }
 
+/** Whether so many records wait that the page lets the producer send fewer than its rate. */
+export function isHeldBack({ room, rate, error }) {
+  return room < rate && !error;
+}
+
 /** Return the sentence as [name of its text, values, tone]. `obstacle` says why a write would wait. */
-export function describe(run, limits, obstacle) {
+export function describe(run, limits, obstacle, hasMajority = true) {
   if (!run) return ["intro"];
+  if (run.is_ending) return ["ending"];
   if (run.error) return ["stopped", {}, "bad"];
   if (run.lost) return ["lost", run, "bad"];
   if (isBlocked(run)) return ["blocked", { records: run.unacknowledged, obstacle }, "bad"];
+  if (!hasMajority) return ["noMajority", {}, "bad"];
   if (run.group_state === null) return ["noCoordinator", {}, "bad"];
-  return describeChange(run) ?? describeLastStep(run) ?? describeLoad(run, limits);
+  return describeChange(run) ?? describeProducer(run, limits) ?? describeLastStep(run) ?? describeLoad(run, limits);
+}
+
+/** The producer does not send at its rate, or has not until a moment ago. */
+function describeProducer(run, limits) {
+  if (isHeldBack(run)) return ["full", { limit: limits.backlog }, "bad"];
+  return run.events.at(-1)?.kind === "resume" && run.time_s < run.events.at(-1).time_s + RESUMED_S ? ["resumed"] : null;
 }
 
 /** The group is changing, or has no members. */
@@ -78,7 +93,6 @@ function describeLoad(run, limits) {
   const spare = (own) => each - rate * own.length / partitions.length;
   const busiest = [...readers.values()].reduce((a, b) => (b.length > a.length ? b : a));
   const values = { rate, each, waiting, members: readers.size, capacity: each * readers.size };
-  if (run.room < rate) return ["full", { limit: limits.backlog }, "bad"];
   if (spare(busiest) < 0) return [rate > values.capacity ? "overloaded" : "uneven", { ...values, share: Math.round(each - spare(busiest)) }];
   if (waiting < Math.max(MIN_BACKLOG, rate * NORMAL_BACKLOG_S)) return [rate ? "keepsUp" : "quiet", values];
   if (spare(busiest) === 0) return ["level", values];

@@ -11,6 +11,7 @@ export default {
   "flow.end": "End",
   "flow.producer": "Producer",
   "flow.rate": (rate) => `${count(rate, "record")} a second`,
+  "flow.heldBack": (rate) => `held back from ${rate} a second`,
   "flow.rate.less": "Send fewer records",
   "flow.rate.more": "Send more records",
   "flow.burst": (records) => `Burst of ${format(records)}`,
@@ -58,6 +59,8 @@ export default {
   ],
   "flow.say.foreign": ["This page needs a cluster of its own.", "Start one with: minikafka cluster --ui"],
   "flow.say.stopped": ["The flow has stopped.", ""],
+  "flow.say.ending": ["The flow has ended, and its topic and groups are being deleted.", "If you have stopped nodes, this waits until you start them."],
+  "flow.say.resumed": ["The producer was held back, and now continues.", "It pauses when this page has not been visible for a minute."],
   "flow.say.joining": ["The first member joins the group.", "A group divides the partitions of a topic among its members."],
   "flow.say.rebalancing": ["The group divides the partitions again.", "This is a rebalance. It follows every change of the members."],
   "flow.say.alone": ["No member is running.", "The log keeps the records until one starts."],
@@ -129,6 +132,10 @@ export default {
     "The committed offset has moved past records that no member has done.",
   ],
   "flow.say.blocked": ({ records, obstacle }) => [`The producer waits: ${count(records, "record")} not yet acknowledged.`, obstacle],
+  "flow.say.noMajority": [
+    "No majority of the nodes is left, so the cluster stops serving.",
+    "Members can only finish what they have fetched, and cannot commit. Start a node, or restore a link.",
+  ],
   "flow.say.noCoordinator": [
     "The node that coordinates the group does not respond.",
     "Until a coordinator does, the members cannot commit, and the committed offsets here may be old.",

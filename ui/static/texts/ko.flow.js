@@ -13,6 +13,7 @@ export default {
   "flow.end": "끝내기",
   "flow.producer": "프로듀서",
   "flow.rate": (rate) => `초당 레코드 ${rate}개`,
+  "flow.heldBack": (rate) => `초당 ${rate}개보다 늦추는 중`,
   "flow.rate.less": "더 적게 보내기",
   "flow.rate.more": "더 많이 보내기",
   "flow.burst": (records) => `${format(records)}개 한꺼번에`,
@@ -60,6 +61,8 @@ export default {
   ],
   "flow.say.foreign": ["이 페이지에는 전용 클러스터가 필요합니다.", "다음 명령으로 시작하세요: minikafka cluster --ui"],
   "flow.say.stopped": ["흐름이 멈췄습니다.", ""],
+  "flow.say.ending": ["흐름이 끝나서 토픽과 그룹을 삭제하는 중입니다.", "멈춘 노드가 있으면 노드를 시작할 때까지 기다립니다."],
+  "flow.say.resumed": ["프로듀서가 멈춰 있다가 다시 보내기 시작했습니다.", "이 페이지가 1분 동안 보이지 않으면 프로듀서를 멈춥니다."],
   "flow.say.joining": ["첫 멤버가 그룹에 참여합니다.", "그룹은 토픽의 파티션을 멤버들에게 나눠 줍니다."],
   "flow.say.rebalancing": ["그룹이 파티션을 다시 나눕니다.", "이것이 리밸런싱입니다. 멤버가 바뀔 때마다 일어납니다."],
   "flow.say.alone": ["실행 중인 멤버가 없습니다.", "멤버가 시작될 때까지 로그가 레코드를 보관합니다."],
@@ -131,6 +134,10 @@ export default {
     "어떤 멤버도 처리하지 않은 레코드를 커밋된 오프셋이 지나갔습니다.",
   ],
   "flow.say.blocked": ({ records, obstacle }) => [`프로듀서가 레코드 ${format(records)}개의 확인 응답을 기다립니다.`, obstacle],
+  "flow.say.noMajority": [
+    "노드의 과반수가 남아 있지 않아 클러스터가 요청을 처리하지 못합니다.",
+    "멤버는 이미 가져온 레코드만 처리할 수 있고, 커밋은 할 수 없습니다. 노드를 시작하거나 연결을 복구하세요.",
+  ],
   "flow.say.noCoordinator": [
     "그룹의 코디네이터인 노드가 응답하지 않습니다.",
     "코디네이터가 응답할 때까지 멤버는 커밋할 수 없고, 여기 표시된 커밋된 오프셋은 예전 값일 수 있습니다.",

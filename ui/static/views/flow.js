@@ -3,14 +3,15 @@
 //   ../flow/story.js   the sentence, and the next button      ../flow/stage.js   the picture and the counts
 //   ../flow/chart.js   the backlog over time                  ui/flow/control.py the requests
 
+import { actionButton } from "../actions.js";
 import { Polled, send } from "../api.js";
 import { h } from "../dom.js";
 import { chart } from "../flow/chart.js";
 import { figures, stage } from "../flow/stage.js";
 import { describe, nextAction } from "../flow/story.js";
 import { t } from "../language.js";
-import { report, sentence } from "../parts.js";
-import { canControl, changeNode, obstacleIn } from "./nodes.js";
+import { loading, sentence } from "../parts.js";
+import { canControl, changeNode, hasMajority, obstacleIn, withRunningLeader } from "./nodes.js";
 
 const PATH = "/api/flow";
 const UPDATE_MS = 250;
@@ -20,7 +21,7 @@ const NODE_ACTIONS = { running: "kill", paused: "resume", unavailable: "start" }
 const RESULTS = ["repeated", "lost"];
 /** What the picture shows before the start. */
 const NO_RUN = {
-  rate: 30, work_ms: 20, room: 0, waited_s: 0, time_s: 0, sent: 0, done: 0, twice: 0, lost: 0,
+  rate: 30, work_ms: 20, room: Infinity, waited_s: 0, time_s: 0, sent: 0, done: 0, twice: 0, lost: 0,
   partitions: Array(3).fill({ end: 0, position: 0, committed: 0, member: null }),
   members: [], history: [], events: [], tried: [],
 };
@@ -62,25 +63,27 @@ export class FlowView {
   render() {
     const { cluster } = this.#app;
     const title = h("h1", { class: "unseen" }, t("flow"));
-    if (!this.isReady || !cluster) return [title, h("p", { class: "quiet" }, t("loading"))];
+    if (!this.isReady || !cluster) return [title, loading(this.#app)];
     const { run, limits, is_allowed: isAllowed } = this.#flow.value;
     const canChange = isAllowed && cluster.can_write;
     const isLive = Boolean(run && !run.error);
     const button = buttons(canChange && isLive, canChange && nextAction(run, limits), (...change) => this.#send(...change));
-    const [name, values, tone] = isAllowed ? describe(run, limits, obstacleIn(cluster)) : ["foreign"];
+    const [name, values, tone] = isAllowed ? describe(run, limits, obstacleIn(cluster), hasMajority(cluster)) : ["foreign"];
     const text = t(`flow.say.${name}`, values);
     if (this.#spoken.name !== name || RESULTS.includes(name)) this.#spoken = { name, text };
+    const shown = run ? { ...run, partitions: run.partitions.map((each) => withRunningLeader(each, cluster)) } : NO_RUN;
     queueMicrotask(this.#keepFocus);
     return [title, h("div", { key: "flow", class: isLive ? "flow" : "flow resting" },
       h("div", { class: "headline" },
         h("p", { class: `say ${tone ?? ""}`, "data-say": name }, h("b", null, text[0]), " ",
-          h("span", null, run?.error ? sentence(run.error) : isAllowed && !canChange && !run ? t("readOnly") : text[1])),
+          h("span", null, name === "stopped" ? sentence(run.error) : text[1])),
         h("p", { class: "unseen", role: "status" }, this.#spoken.text.join(" ")),
+        canChange && name === "stopped" && button("end", t("flow.end"), { key: "end", needsRun: false }),
         // One element for both, so that it keeps the keyboard's focus.
         canChange && button(isLive ? "end" : "start", t(this.#isStarting ? "flow.starting" : isLive ? "flow.end" : "flow.start"), {
-          isEnabled: !this.#isStarting, key: "switch", needsRun: false,
+          isEnabled: !this.#isStarting && !run?.is_ending, key: "switch", needsRun: false,
         })),
-      picture(run ?? NO_RUN, limits, button, this.#nodes()))];
+      picture(shown, limits, button, this.#nodes()))];
   }
 
   /** A button for each node, which kills it or brings it back. */
@@ -90,9 +93,7 @@ export class FlowView {
     return h("div", { class: "nodes" }, h("p", null, t("flow.nodes")), cluster.nodes.map((node) => {
       const action = NODE_ACTIONS[node.state];
       const label = `${t(action)}: ${t("node", node.id)}`;
-      return h("button", {
-        key: node.id, class: node.state, title: label, "aria-label": label, onclick: () => report(changeNode(node, action, this.#app)),
-      }, node.id);
+      return actionButton(node.id, () => changeNode(node, action, this.#app), { key: node.id, class: node.state, title: label, "aria-label": label });
     }));
   }
 
@@ -105,10 +106,12 @@ export class FlowView {
     this.#usesKeyboard = clicks === 0;
     this.#isStarting ||= action === "start";
     this.#app.redraw();
-    await report(send("POST", `${PATH}/${action}`, body));
-    await this.load();
-    this.#isStarting &&= action !== "start";
-    this.#app.redraw();
+    try {
+      await send("POST", `${PATH}/${action}`, body);
+      await this.load();
+    } finally {
+      this.#isStarting &&= action !== "start";
+    }
   }
 }
 
@@ -125,13 +128,11 @@ function picture(run, limits, button, nodes) {
 function buttons(canChange, next, onClick) {
   return (action, text, { body, label, key, isEnabled = true, isSuggested = true, needsRun = true } = {}) => {
     const isOn = isEnabled && (canChange || !needsRun);
-    // Unlike `disabled`, `aria-disabled` lets a button keep the keyboard's focus.
-    return h("button", {
+    return actionButton(text, (event) => onClick(action, body, event), {
       key,
       class: isOn && isSuggested && action === next ? `${action} next` : action,
       "aria-label": label,
       "aria-disabled": isOn ? null : "true",
-      onclick: (event) => isOn && onClick(action, body, event),
-    }, text);
+    });
   };
 }

@@ -1,0 +1,103 @@
+"""What the page Flow says when nodes fail, or its producer cannot send at its rate."""
+
+from collections.abc import Iterator
+
+import pytest
+from playwright.sync_api import Browser
+
+from minikafka.ui.flow import run, sender
+
+from .browser import PROGRAM
+from .simulated import SimulatedPage, launch, simulate
+
+pytestmark = [
+    pytest.mark.heavy,
+    pytest.mark.skipif(PROGRAM is None, reason="Chromium is not installed"),
+]
+
+BANDS = """async () => {
+    const { stillFlow } = await import("./static/views/flow.js");
+    const { create } = await import("./static/dom.js");
+    const partitions = [[15, 20], [64, 450], [0, 1100]].map(([position, waiting]) => (
+        { end: position + waiting, position, committed: 0, member: null }
+    ));
+    const limits = { rates: [], work_times_ms: [], burst: 3000, members: 4 };
+    document.querySelector("main").replaceChildren(create(stillFlow({ partitions }, limits)));
+    const styles = (name) => [...document.querySelectorAll(name)].map((e) => getComputedStyle(e));
+    return [
+        styles(".log .open").map((each) => Math.round(parseFloat(each.backgroundSize))),
+        styles(".log .waiting b").map((each) => [each.color, each.backgroundColor]),
+    ];
+}"""
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Browser]:
+    with launch() as browser:
+        yield browser
+
+
+@pytest.fixture
+def flow(browser: Browser) -> Iterator[SimulatedPage]:
+    with simulate(browser, "flow") as flow:
+        flow.open("flow")
+        says(flow, "keepsUp")
+        yield flow
+
+
+def says(flow: SimulatedPage, name: str) -> None:
+    flow.until(flow.page.locator(f"[data-say={name}]").count, f"the sentence {name!r}")
+
+
+def test_each_partition_names_its_leader_but_never_a_dead_one(flow):
+    def leaders() -> list[str]:
+        return flow.page.locator(".leads b").all_text_contents()
+
+    flow.until(lambda: sorted(leaders()) == ["Node 1", "Node 2", "Node 3"])
+    victim = leaders()[0]
+    flow.click(f"Kill: {victim}")
+    flow.until(flow.page.get_by_label(f"Start: {victim}").count)
+    assert victim not in leaders()
+    flow.until(lambda: leaders()[0].startswith("Node"))
+
+
+def test_a_lost_majority_is_named_and_the_clean_up_waits_for_it(flow):
+    flow.request("POST", "/api/flow/rate", {"rate": 0})
+    says(flow, "quiet")
+    for node in (1, 2):
+        flow.click(f"Kill: Node {node}")
+    says(flow, "noMajority")
+    flow.wait(10)
+    assert flow.page.locator(".say").get_attribute("data-say") == "noMajority"
+
+    flow.click("End")
+    says(flow, "ending")
+    flow.wait(30)
+    for node in (1, 2):
+        flow.click(f"Start: Node {node}")
+    says(flow, "intro")
+    flow.until(lambda: all(each["is_internal"] for each in flow.request("GET", "/api/topics")))
+    assert flow.page.get_by_role("alert").count() == 0
+
+
+def test_a_producer_that_is_held_back_says_so(flow, monkeypatch):
+    monkeypatch.setattr(sender, "MAX_BACKLOG", 300)
+    flow.request("POST", "/api/flow/rate", {"rate": 200})
+    flow.click("Second group")
+    says(flow, "full")
+    assert "held back from 200 a second" in flow.page.inner_text(".producer")
+
+
+def test_a_pause_without_a_page_is_explained_afterwards(flow, monkeypatch):
+    monkeypatch.setattr(run, "PAUSE_AFTER_S", 2)
+    flow.open("live")
+    flow.wait(3)
+    flow.open("flow")
+    says(flow, "resumed")
+    says(flow, "keepsUp")
+
+
+def test_figures_have_a_ground_of_their_own_and_bands_are_to_scale(flow):
+    widths, colours = flow.page.evaluate(BANDS)
+    assert widths == [10, 43, 0]
+    assert colours == [["rgb(42, 95, 208)", "rgb(255, 255, 255)"]] * 3
