@@ -13,8 +13,9 @@ fetched it. The member then
 If the lock expires, or the member closes or fails, the record is released.
 
 Invariants: a record is accepted only by `acknowledge`, or after the program has processed it (see
-share/takers). Records are fetched only while a call waits for them (see share/pace). A record is
-not handed out after its lock has ended. Every wait has a time limit, except that of `async for`.
+share/implicit_acks). Records are fetched only while a call waits for them (see share/pace). A
+record is not handed out after its lock has ended. Every wait has a time limit, except that of
+`async for`.
 """
 
 import asyncio
@@ -46,9 +47,9 @@ from .options.security_options import SecurityOptions
 from .record import Key, ShareRecord, Value
 from .share.feed import ShareFeed, ShareParts
 from .share.fetcher import FetcherSettings, ShareFetcher
+from .share.implicit_acks import ImplicitAcks
 from .share.member import ShareMember
 from .share.session import ShareSession
-from .share.takers import Takers
 
 log = logging.getLogger(__name__)
 
@@ -205,7 +206,7 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
 
         coordinator = Coordinator(network, self._group_id)
         driver = MembershipDriver(network, coordinator, member, follow_assignment, lambda: None)
-        self._running = ShareParts(network, driver, fetcher, Takers(self._has_ended))
+        self._running = ShareParts(network, driver, fetcher, ImplicitAcks(self._has_ended))
         driver.start()
         self._subscribe()
 
@@ -219,10 +220,10 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         if self._running is None:
             return
         self._lifetime.check_loop()
-        (network, driver, fetcher, takers), self._running = self._running, None
+        (network, driver, fetcher, implicit_acks), self._running = self._running, None
         self._lifetime.closed()
         try:
-            self._settle(fetcher, takers.close())
+            self._settle(fetcher, implicit_acks.close())
             await fetcher.close()
             await driver.close()
         finally:
@@ -281,10 +282,10 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         code = value_of(_TYPES, "kind", kind)
         if not isinstance(record, ShareRecord):  # pyright: ignore[reportUnnecessaryIsInstance]
             raise TypeError(f"acknowledge() takes a ShareRecord, not {type(record).__name__}")
-        network, _, fetcher, takers = self._require_running()
+        network, _, fetcher, implicit_acks = self._require_running()
         self._lifetime.check_loop()
         if code != RENEW:
-            takers.discard(record)
+            implicit_acks.discard(record)
         result: asyncio.Future[None] = network.loop.create_future()
         fetcher.acknowledge(record, code, partial(_resolve, result))
         return result
@@ -301,10 +302,10 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         return await self._commit(asyncio.current_task())
 
     async def _getone(
-        self, taker: object, timeout_ms: int | None, loop: object = None
+        self, caller: object, timeout_ms: int | None, loop: object = None
     ) -> ShareRecord:
         timeout_ms = self._timeout_ms if timeout_ms is None else timeout_ms
-        for record in await self._take(taker, timeout_ms, None, loop):
+        for record in await self._take(caller, timeout_ms, None, loop):
             return record
         _, driver, fetcher, _ = self._require_running()
         why = "" if driver.member.owned else ": no partitions assigned"
@@ -312,25 +313,25 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         raise KafkaTimeout(f"no records within {timeout_ms} ms{why}{last_error(error)}")
 
     async def _getmany(
-        self, taker: object, timeout_ms: int, max_records: int | None
+        self, caller: object, timeout_ms: int, max_records: int | None
     ) -> dict[TopicPartition, list[ShareRecord]]:
         count = self._max_poll_records if max_records is None else max_records
         batches: dict[TopicPartition, list[ShareRecord]] = {}
-        for name, records in groupby(await self._take(taker, timeout_ms, count), itemgetter(0, 1)):
+        for name, records in groupby(await self._take(caller, timeout_ms, count), itemgetter(0, 1)):
             batches.setdefault(TopicPartition(*name), []).extend(records)
         return batches
 
     async def _take(
-        self, taker: object, timeout_ms: int, count: int | None, loop: object = None
+        self, caller: object, timeout_ms: int, count: int | None, loop: object = None
     ) -> list[ShareRecord]:
         """Return up to `count` records; with None one, although a fetch may get more."""
-        network, driver, fetcher, takers = running = self._require_running()
+        network, driver, fetcher, implicit_acks = running = self._require_running()
         self._lifetime.check_loop()
         self._feed.is_interrupted = False
-        self._settle(fetcher, takers.finish(taker, loop))
+        self._settle(fetcher, implicit_acks.finish(caller, loop))
         deadline_ms = network.now_ms() + timeout_ms
         # The calls of one `gather` must all get here before the first one takes its records.
-        if _is_other_task(taker) or network.now_ms() >= self._yield_at_ms:
+        if _is_other_task(caller) or network.now_ms() >= self._yield_at_ms:
             self._yield_at_ms = network.now_ms() + YIELD_EVERY_MS
             await sleep(0)
         may_fetch, overdue_ms = True, 0
@@ -339,7 +340,7 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
                 raise fetcher.errors.popleft()
             if records := self._feed.from_buffer(fetcher, 1 if count is None else count):
                 if self._is_implicit and not self._feed.is_handed_over:
-                    takers.take(taker, records, loop)
+                    implicit_acks.take(caller, records, loop)
                 return records
             if fetcher.errors:
                 continue
@@ -381,17 +382,17 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         network.track(self._topics)
         driver.perform(driver.member.subscribe(self._topics, network.now_ms()))
 
-    async def _commit(self, taker: object) -> dict[TopicPartition, KafkaError]:
-        _, _, fetcher, takers = self._require_running()
+    async def _commit(self, caller: object) -> dict[TopicPartition, KafkaError]:
+        _, _, fetcher, implicit_acks = self._require_running()
         self._lifetime.check_loop()
-        self._settle(fetcher, takers.commit(taker))
+        self._settle(fetcher, implicit_acks.commit(caller))
         await fetcher.flush()
         failed, fetcher.failed = fetcher.failed, {}
         return failed
 
-    def _has_ended(self, taker: Any) -> bool:
+    def _has_ended(self, caller: Any) -> bool:
         """Return whether a task or thread that has taken records has ended."""
-        return not taker.is_alive() if isinstance(taker, threading.Thread) else taker.done()
+        return not caller.is_alive() if isinstance(caller, threading.Thread) else caller.done()
 
     def _settle(self, fetcher: ShareFetcher, records: Iterable[tuple[ShareRecord, int]]) -> None:
         """Send implicit acknowledgements."""
@@ -418,8 +419,8 @@ def _caller() -> object:
         return threading.current_thread()
 
 
-def _is_other_task(taker: object) -> bool:
-    return isinstance(taker, asyncio.Task) and taker is not asyncio.current_task()
+def _is_other_task(caller: object) -> bool:
+    return isinstance(caller, asyncio.Task) and caller is not asyncio.current_task()
 
 
 def _resolve(result: "asyncio.Future[None]", error: KafkaError | None) -> None:

@@ -11,36 +11,36 @@
 
 It is built on `Producer` and `Worker`; docs/tasks.md is its guide.
 
-queue       Queue, which applications declare
-task        Task, which makes jobs
-functions   inspects the function of a task
-definitions refuses a second function for a name
-calling     calls that function, and recognizes a job for another version of it
-job         one call of a task, and its envelope
-limits      its attempts, backoff and time limit
-arguments   what JSON can carry
-annotations which annotations have only JSON's own types
-argument_types converts the arguments of the others
-hooks       what is called for a dead letter
-job_record  a record with its parsed job
-cluster     where a queue finds its brokers
-sending     writes jobs
-rounds      sends those of concurrent `aenqueue` calls together
-timing      when a schedule ticks
-schedule    which of its ticks are due
-lifespan    opens and closes what tasks need
-blocked_loop warns of an async task that blocks
-known_queues lists the queues of this process, for the test kit
-kit_brokers tells the brokers of the test kit from real ones
-length      counts the jobs of a queue
-channel     reads and writes the instructions of operators
-progress    which jobs are finished, in a group of either kind
-formats/    the names of a queue's topics, and the formats of their records
-admin/      shows and changes queues, for commands and the web UI
-worker/     runs jobs, and sends ticks
-outbox/     sends the jobs that a database transaction has committed
-sqlalchemy/ the outbox for SQLAlchemy
-service/    runs workers as a service, for both commands
+queue             Queue, which applications declare
+task              Task, which makes jobs
+functions         inspects the function of a task
+definitions       refuses a second function for a name
+calling           calls that function, and recognizes a job for another version of it
+job               one call of a task, and its envelope
+limits            its attempts, backoff and time limit
+arguments         what JSON can carry
+annotations       which annotations have only JSON's own types
+argument_types    converts the arguments of the others
+hooks             what is called for a dead letter
+job_record        a record with its parsed job
+cluster           where a queue finds its brokers
+sending           writes jobs
+enqueue_batching  sends those of concurrent `aenqueue` calls together
+timing            when a schedule ticks
+schedule          which of its ticks are due
+lifespan          opens and closes what tasks need
+blocked_loop      warns of an async task that blocks
+known_queues      lists the queues of this process, for the test kit
+kit_brokers       tells the brokers of the test kit from real ones
+length            counts the jobs of a queue
+channel           reads and writes the instructions of operators
+progress          which jobs are finished, in a group of either kind
+formats/          the names of a queue's topics, and the formats of their records
+admin/            shows and changes queues, for commands and the web UI
+worker/           runs jobs, and sends ticks
+outbox/           sends the jobs that a database transaction has committed
+sqlalchemy/       the outbox for SQLAlchemy
+service/          runs workers as a service, for both commands
 
 The names are loaded on first use, so a program that only enqueues does not load the worker.
 Members of `Queue` that programs must not use have an underscore, also if the worker, the test kit

@@ -154,7 +154,8 @@ def cluster(
             if secure:
                 from .secure import describe  # Not at the top: it loads a large library.
 
-                click.echo("\n".join(describe(nodes.client_config, nodes._security_files)))  # pyright: ignore[reportPrivateUsage]
+                files = nodes._security_files  # pyright: ignore[reportPrivateUsage]
+                click.echo("\n".join(describe(nodes.client_config, files)))
 
         return asyncio.run(_run(nodes, log, restart, on_ready, None if ui is None else page))
 

@@ -183,7 +183,8 @@ def run(
             # The settings and credentials in this file belong to another cluster.
             inherited = {name: value for name, value in os.environ.items() if name != VARIABLE}
             if secure:
-                variables[VARIABLE] = str(cluster._security_files.client_properties)  # pyright: ignore[reportPrivateUsage]
+                files = cluster._security_files  # pyright: ignore[reportPrivateUsage]
+                variables[VARIABLE] = str(files.client_properties)
             with serve(cluster) as url, ExitStack() as stack:
                 if registry or registry_port is not None:
                     variables |= start_registry(stack, cluster, registry_port or 0)

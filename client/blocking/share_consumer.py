@@ -23,7 +23,7 @@ _Batches = dict[TopicPartition, list[ShareRecord]]
 
 
 class _AsyncioShareConsumer(share_consumer.ShareConsumer):
-    """The share consumer behind a blocking one; its takers are threads, not tasks."""
+    """The share consumer behind a blocking one; its callers are threads, not tasks."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -33,23 +33,23 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
         self.deserialized = self._feed.deserialized
         self.turn = Turn(self._timeout_ms)
 
-    def taker(self) -> object:
+    def caller(self) -> object:
         """Return a weak reference that stands for the calling thread, and ends with it."""
         return weakref.ref(vars(self._thread).setdefault("token", lambda: None))
 
-    async def getone_for(self, taker: object, timeout_ms: int | None, loop: object) -> ShareRecord:
+    async def getone_for(self, caller: object, timeout_ms: int | None, loop: object) -> ShareRecord:
         """`getone` for a thread."""
-        return await self._getone(taker, timeout_ms, loop)
+        return await self._getone(caller, timeout_ms, loop)
 
     async def getmany_for(
-        self, taker: object, timeout_ms: int, max_records: int | None
+        self, caller: object, timeout_ms: int, max_records: int | None
     ) -> dict[TopicPartition, list[ShareRecord]]:
         """`getmany` for a thread."""
-        return await self._getmany(taker, timeout_ms, max_records)
+        return await self._getmany(caller, timeout_ms, max_records)
 
-    async def commit_for(self, taker: object) -> dict[TopicPartition, KafkaError]:
+    async def commit_for(self, caller: object) -> dict[TopicPartition, KafkaError]:
         """`commit` for a thread."""
-        return await self._commit(taker)
+        return await self._commit(caller)
 
     def release(self, records: Iterable[ShareRecord]) -> None:
         """Undo a call whose records the program never got."""
@@ -63,8 +63,8 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
         self.release(records)
         self._require_running().fetcher.errors.extend(later)
 
-    def _has_ended(self, taker: Any) -> bool:
-        return taker() is None
+    def _has_ended(self, caller: Any) -> bool:
+        return caller() is None
 
 
 _release = in_loop(_AsyncioShareConsumer.release)
@@ -111,7 +111,7 @@ class ShareConsumer(Generic[Key, Value]):
         arrive.
         """
         wrapped = self._asyncio_client
-        call = wrapped.getmany_for(wrapped.taker(), timeout_ms, max_records)
+        call = wrapped.getmany_for(wrapped.caller(), timeout_ms, max_records)
         batches = self._background.run(call, lambda raw: wrapped.release(chain(*raw.values())))
         if not batches or not wrapped.has_deserializers:
             return batches
@@ -132,7 +132,7 @@ class ShareConsumer(Generic[Key, Value]):
 
         Returns an error for each partition in which one has failed since the last commit.
         """
-        return self._background.run(self._asyncio_client.commit_for(self._asyncio_client.taker()))
+        return self._background.run(self._asyncio_client.commit_for(self._asyncio_client.caller()))
 
     @property
     def lock_timeout_ms(self) -> int | None:
@@ -146,7 +146,7 @@ class ShareConsumer(Generic[Key, Value]):
 
     def _getone(self, timeout_ms: int | None, loop: object) -> ShareRecord:
         wrapped = self._asyncio_client
-        call = wrapped.getone_for(wrapped.taker(), timeout_ms, loop)
+        call = wrapped.getone_for(wrapped.caller(), timeout_ms, loop)
         raw = self._background.run(call, lambda raw: wrapped.release([raw]))
         if not wrapped.has_deserializers:
             return raw

@@ -17,9 +17,9 @@ from ..group.driver import MembershipDriver
 from ..network.network import Network
 from ..record import ShareRecord
 from .fetcher import FetcherSettings, ShareFetcher
+from .implicit_acks import ImplicitAcks
 from .member import ShareMember
 from .session import OnResult
-from .takers import Takers
 
 
 class ShareParts(NamedTuple):
@@ -28,7 +28,7 @@ class ShareParts(NamedTuple):
     network: Network
     driver: MembershipDriver[ShareMember]
     fetcher: ShareFetcher
-    takers: Takers
+    implicit_acks: ImplicitAcks
 
 
 class ShareFeed(Feed):

@@ -6,7 +6,7 @@ job_source       fetches jobs from all partitions, and takes short ones ahead
 jobs_in_flight   how many jobs it takes ahead, and which it gives back
 quarantine       lets a job that may crash its worker run alone in the process
 lifespan_guard   protects jobs from a lifespan that ends early
-windows          keeps retries from filling the window behind a long job
+retry_routing    keeps retries from filling the window behind a long job
 tries            how often a job is tried
 delayed_retries  retries that wait in the cluster, as delayed jobs
 channel_watch    follows the instructions of operators

@@ -128,7 +128,7 @@ def test_a_suspect_runs_although_long_jobs_keep_coming(monkeypatch, drain_s, del
 @pytest.mark.parametrize(("partitions", "postpone_s"), [(1, 0.25), long(2, 0.25), long(1, 0)])
 def test_postponed_jobs_leave_room_in_the_window(partitions, postpone_s, monkeypatch):
     if not postpone_s:  # Such jobs fill this small window between two looks.
-        monkeypatch.setattr("minikafka.tasks.worker.windows.FRESH_S", 0)
+        monkeypatch.setattr("minikafka.tasks.worker.retry_routing.FRESH_S", 0)
 
     async def story(world: QueueWorld) -> None:
         world.postpone_s = postpone_s

@@ -7,7 +7,7 @@ import pytest
 from minikafka import TopicPartition
 from minikafka.tasks.formats.attempts import attempt_of, earlier_deliveries_of
 from minikafka.tasks.progress import Progress
-from minikafka.tasks.worker import windows
+from minikafka.tasks.worker import retry_routing
 from minikafka.tasks.worker.delayed_retries import SUSPECT_DELAY_S, WAIT_S, DelayedRetries
 
 from ...support.deliveries import delivered
@@ -41,7 +41,7 @@ async def test_a_job_that_is_given_back_uses_neither_delivery_nor_attempt(
     ("delay_s", "free", "expected"), [(0, 3, (3, 0)), (0, None, (0, WAIT_S)), (9, 3, (0, 9))]
 )
 async def test_a_copy_that_is_due_needs_a_partition_with_room(retries, delay_s, free, expected):
-    retries._windows = mock.Mock(partition_for=mock.AsyncMock(return_value=free))
+    retries._router = mock.Mock(partition_for=mock.AsyncMock(return_value=free))
     await retries.postpone(delivered(0), delay_s)
     record, delay_s, _ = retries._write.call_args.args
     assert (record.partition, delay_s) == expected
@@ -58,8 +58,8 @@ async def test_a_copy_avoids_a_crowded_partition_as_far_as_the_progress_is_known
         (progress((1, 100, 50), (0, 100, 50)), 1),  # There it lines up behind the window.
         (TimeoutError(), 0),
     ]
-    known = windows.Windows(mock.AsyncMock(side_effect=[found for found, _ in looks]))
-    known.size = 100
+    known = retry_routing.RetryRouter(mock.AsyncMock(side_effect=[found for found, _ in looks]))
+    known.window = 100
     for now_s, (_, partition) in enumerate(looks):
-        monkeypatch.setattr(windows, "monotonic_s", lambda now_s=now_s: now_s)
+        monkeypatch.setattr(retry_routing, "monotonic_s", lambda now_s=now_s: now_s)
         assert [await known.partition_for(0) for _ in range(2)] == [partition] * 2

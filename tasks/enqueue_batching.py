@@ -1,11 +1,10 @@
 """Sends the jobs of concurrent `aenqueue` calls together.
 
-A *round* is one such batch of jobs.
+    calls ──> waiting ──one batch──> background loop ──> one result for each call
 
-    calls ──> waiting ──one round──> background loop ──> one result for each call
-
-The way to the background loop and back costs more than a job does. So the calls that arrive during
-a round form the next one, and share that way, a request and a flush. A lone call waits for nothing.
+The way to the background loop and back costs more than a job does. So the calls that arrive while
+a batch is sent form the next one, and share that way, a request and a flush. A lone call waits for
+nothing.
 """
 
 import asyncio
@@ -23,7 +22,7 @@ Store = Callable[[Sequence[Job]], Coroutine[Any, Any, Sequence[BaseException | N
 _Calls = dict["asyncio.Future[None]", Job]
 
 
-class Rounds:
+class EnqueueBatcher:
     """Collects the concurrent `aenqueue` calls of an event loop, and sends their jobs together."""
 
     def __init__(self, store: Store, on_idle: Callable[[], object]) -> None:

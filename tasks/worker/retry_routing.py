@@ -51,7 +51,7 @@ def partitions_with_room(before: ByPartition, now: ByPartition, window: int) -> 
     return free or [name.partition for name, each in now.items() if each.end - each.start >= window]
 
 
-class Windows:
+class RetryRouter:
     """Chooses partitions for retries, so that they do not stall one behind a long job.
 
     A share group delivers only a window of offsets from the oldest unfinished job on, and each
@@ -63,7 +63,7 @@ class Windows:
 
         `fetch_progress` returns the group's progress; it is called only when a retry is due.
         """
-        self.size = DEFAULT_WINDOW
+        self.window = DEFAULT_WINDOW
         self._fetch_progress = fetch_progress
         self._progress: ByPartition = {}
         self._with_room: list[int] | None = None
@@ -96,7 +96,7 @@ class Windows:
         try:
             async with asyncio.timeout(TIMEOUT_S):
                 before, self._progress = self._progress, await self._fetch_progress()
-            self._with_room = partitions_with_room(before, self._progress, self.size)
+            self._with_room = partitions_with_room(before, self._progress, self.window)
             self._fresh_until_s = monotonic_s() + FRESH_S
         except (KafkaError, TimeoutError):  # The consumer reports outages.
             self._with_room, self._fresh_until_s = None, monotonic_s() + WAIT_S
