@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from minikafka.cli.work.queue import OUTBOX_NOTE
+from minikafka.cli.work.queue_warnings import OUTBOX_NOTE
 from minikafka.testing import Cluster
 
 from ..support.effort import variants
