@@ -196,6 +196,16 @@ def test_a_deserializer_that_raises_skips_and_commits_no_record(
             assert consumer.committed(name) == handed_out
 
 
+def test_getmany_stops_each_partition_at_its_own_error(shared_broker):
+    first = fill(shared_broker, 2, 10**5)
+    names = [first, first._replace(partition=1)]
+    options = {"group_id": None, "value_deserializer": lambda data: 1 / (int(data) - TAKEN)}
+    with consumer_of(shared_broker, first, **options) as consumer:
+        assert list(consumer.getmany(30_000, 1))  # One fetch brings the records of both.
+        assert set(consumer.getmany(30_000)) == set(names)
+        assert [consumer.position(each) for each in names] == [TAKEN, TAKEN]
+
+
 def test_a_record_is_deserialized_once_although_its_offer_is_withdrawn(shared_broker, name):
     def deserialize(data: bytes) -> int:
         calls.append(int(data))
