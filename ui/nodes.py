@@ -10,7 +10,8 @@ from functools import partial
 from typing import Any, Final
 
 from ..testing.json_client import JsonClient
-from .reading import RUNNING, UNAVAILABLE, Fields
+from .health import RUNNING, UNAVAILABLE
+from .reading import Fields
 
 ACTIONS: Final = ("kill", "pause", "resume", "start")
 FOREIGN: Final = "the nodes of this cluster were not started by `minikafka cluster --ui`"

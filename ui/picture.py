@@ -18,12 +18,11 @@ from ..protocol.topic_partition import TopicPartition
 from ..tasks.admin.state import DEAD_SUFFIX
 from ..tasks.formats.names import is_delay_name
 from .group_rows import Ends, described_group
+from .groups import EMPTY, GroupReader, Groups
 from .reading import (
-    EMPTY,
     PART_TIMEOUT_S,
     ClusterReader,
     Fields,
-    Groups,
     id_of,
     is_hidden,
     or_nothing,
@@ -82,8 +81,9 @@ class Selection(NamedTuple):
 class PictureReader:
     """Reads the partitions and their groups separately, so that neither delays the other."""
 
-    def __init__(self, reader: ClusterReader) -> None:
+    def __init__(self, reader: ClusterReader, groups: GroupReader) -> None:
         self._reader = reader
+        self._group_reader = groups
         self._rules: dict[str, Fields] = {}
         """The last known rules of the topics that were drawn last, by name."""
         self._groups: dict[str, Fields] = {}
@@ -122,8 +122,8 @@ class PictureReader:
 
     async def describe_groups(self, selection: Selection) -> Fields:
         """Return the first `groups` of the selected partitions, and how many are `left_out`."""
-        reader = self._reader
-        listed = await reader.shared("group positions", reader.find_groups, _age_of_groups_s)
+        reader, find = self._reader, self._group_reader.find_groups
+        listed = await reader.shared("group positions", find, _age_of_groups_s)
         partitions, _ = selection.partitions_in(await reader.fresh())
         names = {TopicPartition(each.topic, each.index) for each in partitions}
         known, possible = _candidates(listed, names, selection.with_internal)

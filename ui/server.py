@@ -82,9 +82,12 @@ from ..registry.formats.parsing import missing_packages
 from ..transport.connector import PLAINTEXT, Connector
 from .changing import ClusterChanger
 from .chapters import chapter_page, chapter_picture
+from .configs import describe_configs
 from .experiments import Experiments
 from .flow.control import FlowControl
+from .groups import GroupReader
 from .guard import SECURITY_HEADERS, Guard
+from .health import HealthReader
 from .live import LiveReader
 from .metrics import merge
 from .nodes import ACTIONS, NodeController
@@ -95,6 +98,7 @@ from .records import RecordReader, parse_query
 from .source import find_source, source_page
 from .span import parse_offsets
 from .streams import Streams
+from .topics import TopicReader
 
 Handler: TypeAlias = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
@@ -156,7 +160,10 @@ class UiServer:
         self._decoder = Decoder(settings.bootstrap_servers, settings.connector)
         self._records = RecordReader(reader, None if missing_packages() else self._decoder)
         self._changer = ClusterChanger(reader)
-        self._picture = PictureReader(reader)
+        self._health = HealthReader(reader)
+        self._topic_reader = TopicReader(reader)
+        self._group_reader = GroupReader(reader)
+        self._picture = PictureReader(reader, self._group_reader)
         self._experiments = Experiments(reader, self._changer, is_allowed=bool(settings.nodes_url))
         self._flow = FlowControl(reader, self._changer, is_allowed=bool(settings.nodes_url))
         self._live = LiveReader(reader)
@@ -239,6 +246,7 @@ class UiServer:
     async def _close(self, application: web.Application) -> None:
         await asyncio.gather(self._experiments.close(), self._flow.close())
         self._nodes.close()
+        self._health.close()
         await self._decoder.close()
         await self._reader.close()
         await self._queues.close()
@@ -276,7 +284,7 @@ class UiServer:
         return web.Response(text=text, headers={"Content-Type": PROMETHEUS_TEXT})
 
     async def _cluster(self, request: web.Request) -> web.StreamResponse:
-        found = await self._reader.describe_cluster()
+        found = await self._health.describe_cluster()
         await self._nodes.add_states(found)
         self._reader.note_cut_links(found["links"])
         code = self._guard.why_read_only(request.headers)
@@ -299,17 +307,17 @@ class UiServer:
         return await self._change(self._flow.change(request.match_info["action"], body))
 
     async def _topics(self, request: web.Request) -> web.StreamResponse:
-        return success(await self._reader.list_topics())
+        return success(await self._topic_reader.list_topics())
 
     async def _topic(self, request: web.Request) -> web.StreamResponse:
-        return success(await self._reader.describe_topic(request.match_info["name"]))
+        return success(await self._topic_reader.describe_topic(request.match_info["name"]))
 
     async def _messages(self, request: web.Request) -> web.StreamResponse:
         query = parse_query(request.query)
         return success(await self._records.read_page(request.match_info["name"], query))
 
     async def _topic_groups(self, request: web.Request) -> web.StreamResponse:
-        return success(await self._reader.list_groups(request.match_info["name"]))
+        return success(await self._group_reader.list_groups(request.match_info["name"]))
 
     async def _tail(self, request: web.Request) -> web.StreamResponse:
         text = request.query.get("from")
@@ -323,7 +331,7 @@ class UiServer:
 
     async def _readers(self, request: web.Request) -> web.StreamResponse:
         name, index = request.match_info["name"], int(request.match_info["index"])
-        return success(await self._reader.describe_readers(name, index))
+        return success(await self._group_reader.describe_readers(name, index))
 
     async def _events(self, request: web.Request) -> web.StreamResponse:
         return await self._streams.send(request, "events", self._live.events())
@@ -352,10 +360,10 @@ class UiServer:
         return web.Response(body=picture, content_type=kind)
 
     async def _groups(self, request: web.Request) -> web.StreamResponse:
-        return success(await self._reader.list_groups())
+        return success(await self._group_reader.list_groups())
 
     async def _group(self, request: web.Request) -> web.StreamResponse:
-        return success(await self._reader.describe_group(name_in(request, "id")))
+        return success(await self._group_reader.describe_group(name_in(request, "id")))
 
     async def _all_queues(self, request: web.Request) -> web.StreamResponse:
         return success(await self._queues.list_queues())
@@ -390,7 +398,7 @@ class UiServer:
         return await self._change(self._queues.purge(name_in(request, "id"), body))
 
     async def _configs(self, request: web.Request) -> web.StreamResponse:
-        return success(await self._reader.describe_configs(resource_of(request)))
+        return success(await describe_configs(self._reader, resource_of(request)))
 
     async def _create_topic(self, request: web.Request) -> web.StreamResponse:
         return await self._change(self._changer.create_topic(await body_of(request)))

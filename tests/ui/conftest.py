@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from minikafka.testing.broker import Broker
-from minikafka.ui import live, reading, records
+from minikafka.ui import groups, health, live, reading, records, topics
 
 from ..support.waiting import DEADLINE_MS, DEADLINE_S
 from .pages import Page, open_page
@@ -23,12 +23,11 @@ async def open_ui() -> AsyncIterator[Callable[[str], Any]]:
 @pytest.fixture
 def patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let the server wait for busy nodes; users see a page without their values earlier."""
-    for module in (reading, records):
+    for module in (health, reading, records):
         monkeypatch.setattr(module, "REQUEST_TIMEOUT_MS", DEADLINE_MS)
     for module, name in (
-        (reading, "PART_TIMEOUT_S"),
-        (reading, "SHORT_TIMEOUT_S"),
-        (live, "PART_TIMEOUT_S"),
+        *((each, "PART_TIMEOUT_S") for each in (groups, health, live, reading, topics)),
+        *((each, "SHORT_TIMEOUT_S") for each in (health, reading)),
         (records, "MAX_READ_S"),
         (records, "SEARCH_S"),
     ):

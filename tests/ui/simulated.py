@@ -66,7 +66,7 @@ class SmallTopicServer(Server):
 
     async def _read(self, path: list[str], query: dict[str, str]) -> Any:
         if path == ["topics"]:
-            return await self._reader.list_topics()
+            return await self._topic_reader.list_topics()
         return await super()._read(path, query)
 
 

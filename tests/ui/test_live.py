@@ -10,7 +10,8 @@ import pytest
 
 from minikafka import AdminClient, NewTopic, Producer, TopicPartition
 from minikafka.protocol.control import Movement, Movements, NodeEvent
-from minikafka.ui import live, reading
+from minikafka.ui import answers, live, reading
+from minikafka.ui.health import HealthReader
 from minikafka.ui.live import LiveReader
 from minikafka.ui.reading import ClusterReader
 from minikafka.ui.source import find_source, url_of
@@ -144,20 +145,22 @@ async def test_a_topic_that_is_created_again_does_not_lose_records(monkeypatch):
 
 @pytest.mark.slow
 async def test_one_node_is_enough_for_the_page(monkeypatch):
-    monkeypatch.setattr(reading, "MAX_AGE_S", 0)
+    monkeypatch.setattr(answers, "MAX_AGE_S", 0)
     monkeypatch.setattr(reading, "REQUEST_TIMEOUT_MS", DEADLINE_MS)
     async with Cluster(nodes=3) as cluster:
         cluster.create_topic("orders", 1, replicas=3)
         reader = ClusterReader(cluster.bootstrap_servers)
+        health = HealthReader(reader)
         try:
-            await reader.list_topics()
+            await health.describe_cluster()
             partition = await reader.find_partition("orders", 0)
             for node_id in {1, 2, 3} - {partition.leader}:
                 cluster.brokers[node_id].pause()
             for _ in range(5):
                 async with asyncio.timeout(DEADLINE_S / 2):
-                    assert (await reader.describe_cluster())["is_reachable"]
+                    assert (await health.describe_cluster())["is_reachable"]
         finally:
+            health.close()
             await reader.close()
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from minikafka import AdminClient, NewTopic, TopicPartition
 from minikafka.testing import cluster_server
-from minikafka.ui import reading
+from minikafka.ui import answers
 
 from ..support.agreement import Cluster, create_topics
 from .pages import open_page
@@ -121,8 +121,8 @@ async def test_a_topic_has_the_last_known_offsets_of_a_frozen_leader():
 
 
 async def test_groups_stay_in_the_list_while_their_coordinator_is_frozen(monkeypatch):
-    monkeypatch.setattr(reading, "MIN_AGE_S", 0)
-    monkeypatch.setattr(reading, "MAX_AGE_S", 0)
+    monkeypatch.setattr(answers, "MIN_AGE_S", 0)
+    monkeypatch.setattr(answers, "MAX_AGE_S", 0)
     async with (
         Cluster(nodes=3) as cluster,
         open_page(cluster.bootstrap_servers) as page,

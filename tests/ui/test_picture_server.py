@@ -10,7 +10,7 @@ from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.client.cluster import Partition
 from minikafka.client.errors import KafkaTimeout
 from minikafka.testing import cluster_server
-from minikafka.ui import picture, reading
+from minikafka.ui import groups, picture
 from minikafka.ui.guard import TOKEN_HEADER
 from minikafka.ui.nodes import FOREIGN
 
@@ -80,7 +80,7 @@ async def test_the_selection_of_partitions(page, admin):
 async def test_a_group_with_members_comes_first_even_without_commits(
     page, admin, cluster, monkeypatch
 ):
-    monkeypatch.setattr(reading, "GROUPS_PER_REQUEST", 2)
+    monkeypatch.setattr(groups, "GROUPS_PER_REQUEST", 2)
     for name, index in zip("abcdef", (13, 0, 0, 0, 0, 0), strict=True):
         await admin.alter_group_offsets(name, {TopicPartition("orders", index): 0})
     options = {"bootstrap_servers": cluster.bootstrap_servers, "enable_auto_commit": False}

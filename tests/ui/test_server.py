@@ -8,7 +8,7 @@ from contextlib import suppress
 from minikafka import AdminClient, NewTopic, Producer, TopicPartition
 from minikafka.client.errors import KafkaTimeout
 from minikafka.testing.ports import ReservedPorts
-from minikafka.ui import reading, server
+from minikafka.ui import answers, reading, server
 
 from ..transport.scripted_broker import API_VERSIONS, SILENCE, ScriptedBroker
 from .pages import open_page
@@ -117,8 +117,8 @@ async def test_pages_share_the_attempt_to_connect(open_ui, monkeypatch):
     monkeypatch.setattr(reading, "REQUEST_TIMEOUT_MS", 500)
     async with ScriptedBroker({API_VERSIONS: lambda _: SILENCE}) as broker:
         page = await open_ui(f"127.0.0.1:{broker.port}")
-        answers = await asyncio.gather(*(page.request("GET", "/api/topics") for _ in range(5)))
-        assert [each.status for each in answers] == [503] * 5
+        found = await asyncio.gather(*(page.request("GET", "/api/topics") for _ in range(5)))
+        assert [each.status for each in found] == [503] * 5
         assert len(broker.requests) == 1
 
 
@@ -126,8 +126,8 @@ async def test_a_node_that_was_slow_once_gets_the_full_time_again(page, monkeypa
     monkeypatch.setattr(reading, "PART_TIMEOUT_S", 1.5)
     monkeypatch.setattr(reading, "SHORT_TIMEOUT_S", 0.4)
     monkeypatch.setattr(reading, "SILENT_S", 0.5, raising=False)
-    monkeypatch.setattr(reading, "MAX_AGE_S", 0.1)
-    monkeypatch.setattr(reading, "MIN_AGE_S", 0.1)
+    monkeypatch.setattr(answers, "MAX_AGE_S", 0.1)
+    monkeypatch.setattr(answers, "MIN_AGE_S", 0.1)
     describe, delays_s = AdminClient.describe_log_dirs, [3.0]
 
     async def describe_slowly(*arguments):

@@ -15,7 +15,8 @@ from ...client.admin import GroupDescription
 from ...client.administration.positions import find_group
 from ...client.errors import KafkaError
 from ...client.record import ConsumerRecord
-from ..reading import EMPTY, PART_TIMEOUT_S, ClusterReader, Fields, or_nothing
+from ..groups import EMPTY
+from ..reading import PART_TIMEOUT_S, ClusterReader, Fields, or_nothing
 from ..sandbox import PARTITIONS, Sandbox
 from .ledger import Ledger
 from .member import SESSION_TIMEOUT_MS, Member

@@ -21,9 +21,12 @@ from ....client.admin import AdminClient, NewTopic
 from ....client.errors import KafkaError
 from ....ui.changing import ClusterChanger
 from ....ui.flow.control import FlowControl
+from ....ui.groups import GroupReader
+from ....ui.health import HealthReader
 from ....ui.live import LiveReader
 from ....ui.reading import ClusterReader, Fields
 from ....ui.records import RecordReader, parse_query
+from ....ui.topics import TopicReader
 from .simulation import NODE_IDS, SimulatedNodes, Simulation
 
 TOPIC: Final = "orders"
@@ -38,6 +41,9 @@ class Server:
         self._process = simulation.loop.new_process("127.0.2.1", "ui")
         self._reader = reader = ClusterReader(simulation.bootstrap)
         self._nodes = SimulatedNodes(simulation)
+        self._health = HealthReader(reader)
+        self._topic_reader = TopicReader(reader)
+        self._group_reader = GroupReader(reader)
         self._records = RecordReader(reader)
         self._changer = ClusterChanger(reader)
         self._live = LiveReader(reader)
@@ -98,16 +104,16 @@ class Server:
     async def _read(self, path: list[str], query: dict[str, str]) -> Any:
         match path:
             case ["cluster"]:
-                found = await self._reader.describe_cluster()
+                found = await self._health.describe_cluster()
                 await self._nodes.add_states(found)
                 self._reader.note_cut_links(found["links"])
                 return found | {"can_write": True}
             case ["flow"]:
                 return self._flow.describe()
             case ["groups", group_id]:
-                return await self._reader.describe_group(group_id)
+                return await self._group_reader.describe_group(group_id)
             case ["topics", name]:
-                return await self._reader.describe_topic(name)
+                return await self._topic_reader.describe_topic(name)
             case ["topics", name, "messages"]:
                 return await self._records.read_page(name, parse_query(query))
             case _:
