@@ -1,6 +1,5 @@
 // Parts that several views use: tables, states and errors.
 
-import { act } from "./actions.js";
 import { path, server } from "./api.js";
 import { h } from "./dom.js";
 import { currentLanguage, number, t } from "./language.js";
@@ -192,13 +191,4 @@ export function select(attributes, options, value) {
   return h("select", attributes, options.map(([each, text]) => (
     h("option", { value: each, selected: String(each) === String(value) }, text)
   )));
-}
-
-/** Wait for a change. Returns its result, or null after showing the error. */
-export async function report(change) {
-  let result = null;
-  await act(async () => {
-    result = (await change) ?? true;
-  });
-  return result;
 }

@@ -114,7 +114,6 @@ export default {
   recordIsCut: "truncated",
   moreHeaders: (more) => `${count(more, "more header")} not shown`,
   clusterLine: (address, id) => `Connected to ${address} · cluster id ${id}`,
-  readOnly: "read-only: to make changes, open the URL that the command has printed",
   liveInvitation: "See how records survive",
   liveInvitationText: (canKill) => (
     "Follow a record from the producer to all replicas, step by step."

@@ -111,7 +111,6 @@ export default {
   recordIsCut: "일부만 표시",
   moreHeaders: (more) => `나머지 헤더 ${format(more)}개는 표시하지 않았습니다`,
   clusterLine: (address, id) => `연결된 주소 ${address} · 클러스터 ID ${id}`,
-  readOnly: "읽기 전용: 변경하려면 명령이 출력한 URL로 여세요",
   liveInvitation: "레코드가 유실되지 않는 이유",
   liveInvitationText: (canKill) => (
     "레코드가 프로듀서에서 모든 복제본까지 가는 과정을 한 단계씩 따라가 보세요."

@@ -296,7 +296,7 @@ export class LiveView {
     } catch (error) {
       if (this.#isOpen) return;
       // The frame of the page reports that the server does not respond.
-      this.#error = error instanceof TypeError ? null : error;
+      this.#error = error.code === "NO_SERVER" ? null : error;
       this.#app.redraw();
     }
   }
