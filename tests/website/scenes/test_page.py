@@ -38,6 +38,17 @@ NEWEST_EVENT_WITH_A_SUCCESSOR = """(former) => (
     && document.querySelector(".events li").textContent
 )"""
 SLEEPS = "import js, time\njs.console.log('asleep')\ntime.sleep(100)"
+WATCH_THE_LEDGER = """() => {
+    window.shown = new Set();
+    new MutationObserver(() => shown.add(document.querySelector(".ledger")?.textContent ?? ""))
+        .observe(document.body, { subtree: true, childList: true, characterData: true });
+}"""
+FAIL_AFTER_THE_END = """const { terminate } = Worker.prototype;
+Worker.prototype.terminate = function () {
+    terminate.call(this);
+    queueMicrotask(() => this.dispatchEvent(new ErrorEvent("error", { message: "NoGilError" })));
+};"""
+"""Python that is ended in its sleep does this only sometimes."""
 BLOCK_STORAGE = """for (const name of ["localStorage", "sessionStorage"]) {
     Object.defineProperty(window, name, { get() { throw new DOMException("", "SecurityError"); } });
 }"""
@@ -82,6 +93,21 @@ def test_no_acknowledged_record_is_lost_with_the_leader(site):
     own = (site.url, f"blob:{site.url}", "data:")
     assert [url for url in site.requested if not url.startswith(own)] == []
     assert downloaded_bytes(site) <= MAX_BYTES
+
+
+def test_the_counts_of_a_failover_are_of_one_moment(site):
+    page = site.open("scenes/index.html?scene=failover&language=en")
+    button(page, "Start the cluster").click()
+    page.evaluate(WATCH_THE_LEDGER)
+    button(page, "Keep writing").click()
+    ledger = page.locator(".ledger")
+    expect(ledger).to_contain_text(re.compile(r"[1-9] acknowledged"))
+    for _ in range(2):  # These are acknowledged long before the picture shows them.
+        button(page, "Write a record").click()
+    button(page.locator(".row").filter(has_text="leader"), "Kill").click()
+    expect(ledger).to_contain_text(re.compile("still there|none lost"))
+    counts = re.findall(r"(\d+) acknowledged.*All (\d+)", page.evaluate("[...shown].join('\\n')"))
+    assert [each for each in counts if each[0] != each[1]] == []
 
 
 def test_the_story_of_the_flow(site):
@@ -224,7 +250,7 @@ def test_only_the_checked_code_has_a_verdict(site):
 
 
 def test_code_that_sleeps_is_reported_as_stopped(site):
-    page = site.open("scenes/exercise/index.html")
+    page = site.open("scenes/exercise/index.html", FAIL_AFTER_THE_END)
     page.clock.install()
     with page.expect_worker() as worker:
         page.get_by_role("textbox").fill(SLEEPS)
