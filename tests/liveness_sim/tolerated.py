@@ -131,10 +131,11 @@ async def silent_connection(
 async def full_disk(world: NetworkWorld, victim: Machine, then: SecondFault | None = None) -> None:
     async with world.within(_name("full disk", then), ROOM):
         victim.fill_disk(is_full=True)
-        await asyncio.sleep(world.random.uniform(0, 2))
-        if then is not None:
-            await then(world, world.random.choice([*world.machines, world.controller or victim]))
-        await asyncio.sleep(world.random.uniform(1, 3))
+        await asyncio.sleep(world.random.uniform(0, 0.5 if then else 2))
+        if then is not None:  # Mostly the controller, so that the victim has to store a vote.
+            controller = world.controller or victim
+            await then(world, world.random.choice([*world.machines, *5 * [controller]]))
+        await asyncio.sleep(world.random.uniform(*((0, 1) if then else (1, 3))))
         victim.fill_disk(is_full=False)
         log.info("ROOM on %s", victim.name)
         world.excused_until_s = world.loop.now_s

@@ -90,7 +90,8 @@ class LivenessWorld(NetworkWorld):
         await self.start_traffic()
         for fault, hits_controller, then, is_idle in self.plan.episodes:
             self.traffic.is_idle = is_idle
-            await asyncio.sleep(self.random.random())
+            # Idle consumers still commit every 5 s, and a fault must also fall between the commits.
+            await asyncio.sleep(self.random.uniform(0, 5 if is_idle else 1))
             controller = self._newest_leader()
             victim = controller if hits_controller else self.random.choice(self.others(controller))
             log.info("VICTIM %s", victim.name)
