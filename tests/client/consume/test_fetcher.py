@@ -11,6 +11,7 @@ import pytest
 
 from minikafka import Consumer, KafkaError, TopicPartition
 from minikafka.client.consume import fetcher
+from minikafka.client.consume.subscription import PartitionState
 from minikafka.client.errors import KafkaTimeout, UnsupportedByCluster
 from minikafka.client.network import retry_warnings
 from minikafka.protocol.api.fetch import FetchRequest, FetchResponse
@@ -344,6 +345,26 @@ async def test_a_partition_that_got_no_records_is_first_in_the_request():
         broker.handlers[FETCH] = fetch
         async with consumer_of(broker):
             assert await asyncio.wait_for(second, 10) == [1, 0]
+
+
+async def test_the_turn_of_a_partition_does_not_visit_all_others(monkeypatch):
+    count, visits = 200, []
+
+    def is_paused(state: PartitionState) -> bool:
+        visits.append(state)
+        return False
+
+    async with ScriptedBroker({LIST_OFFSETS: offsets_from}) as broker:
+        Cluster(broker).leaders = dict.fromkeys(range(count), 1)
+        broker.handlers[FETCH] = fetch_with(batch_at(7, b"7"))
+        async with consumer_of(broker) as consumer:
+            await until(lambda: len(broker.requests_of(FETCH)) == 2)
+            monkeypatch.setattr(PartitionState, "is_paused", property(is_paused))
+            for index in range(count):
+                assert (await consumer.getone(timeout_ms=10_000)).partition == index
+                await asyncio.sleep(0)  # The fetcher may run.
+            monkeypatch.undo()
+    assert len(visits) < 20 * count
 
 
 async def test_the_partitions_of_all_topics_take_turns_in_full_responses(monkeypatch):
