@@ -19,6 +19,8 @@ from minikafka import (
     TopicPartition,
     sync,
 )
+from minikafka.client.share import fetcher
+from minikafka.client.share.pace import Pace
 from minikafka.testing.broker import Broker
 
 from ..support.waiting import DEADLINE_MS, DEADLINE_S, block_until, until
@@ -46,6 +48,24 @@ async def test_members_share_a_partition_and_get_only_what_they_ask_for(queue):
         assert first.lock_timeout_ms == 30_000
         assert await first.commit() == await second.commit() == {}
     assert await queue.rest() == [(4, 1)]
+
+
+async def test_a_fast_loop_gathers_its_implicit_acceptances(queue, monkeypatch):
+    monkeypatch.setattr(fetcher, "ACCEPT_EVERY_MS", DEADLINE_MS)
+    monkeypatch.setattr(Pace, "count", lambda *_: 5)
+    sent, send = [], fetcher.ShareFetcher._send_acknowledgement
+    monkeypatch.setattr(
+        fetcher.ShareFetcher, "_send_acknowledgement", lambda *a: sent.append(a) or send(*a)
+    )
+    async with queue.member() as member:
+        for _ in range(4):
+            record = await member.getone()
+            await asyncio.sleep(0)
+            await until(lambda: not any(leader.acknowledging for _, leader, *_ in sent))
+        assert len(sent) == 1
+        await member.acknowledge(record)  # A caller that waits takes the gathered ones along.
+        assert len(sent) == 2
+    assert await queue.rest() == [(4, 2)]
 
 
 async def test_a_record_of_a_deleted_topic_does_not_accept_its_successor(queue):
