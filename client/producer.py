@@ -45,7 +45,7 @@ from ..transport.connection import MAX_QUOTA_DELAY_MS
 from .administration.side_topics import SideTopics
 from .client import Client
 from .delay import steps as delay_steps
-from .delay.topic import DelayTopics
+from .delay.topic import DelayTopic, DelayTopics
 from .errors import ClientNotRunning, KafkaTimeout, ProducerFenced
 from .foreign_methods import ForeignMethod
 from .group.offsets import GroupMetadata, Offsets, committable
@@ -480,9 +480,10 @@ class Producer(Client["Running"], Generic[Key, Value]):
         due_ms, now_ms = times_ms = self._due_time(delay_s, at)
         if due_ms <= now_ms:
             return await self.send(topic, value, key, headers, partition)
-        known = await self._topic_for(topic, partition)
-        prepared = self._prepare(known, value, key, partition)
-        return (await self._append_later(known, prepared, headers, times_ms)).delivery()
+        known, waits_in = await self._topics_for_later(topic, partition)
+        arguments = topic, value, key, headers, partition, None
+        record = self._encode_later(waits_in, times_ms, known, arguments, None)
+        return (await self._append_one(record)).delivery()
 
     async def flush(self, timeout: float | None = None) -> None:
         """Wait until every record sent so far is written or has failed.
@@ -760,21 +761,29 @@ class Producer(Client["Running"], Generic[Key, Value]):
         now_s = self._wall_clock()
         return delay_steps.due_time_ms(delay_s, at, now_s), int(now_s * 1000)
 
-    async def _append_later(
+    async def _topics_for_later(
+        self, topic: str, partition: int | None
+    ) -> tuple[TopicInfo, DelayTopic]:
+        """Return the topic of a delayed record, and its delay topic."""
+        known = await self._topic_for(topic, partition)
+        delay_topics = self._require_accepting().delay_topics
+        if (waits_in := delay_topics.find(topic)) is None:
+            waits_in = await delay_topics.prepare(topic, self._max_block_ms)
+            known = await self._topic_for(topic, partition)  # It may be a new topic by now.
+        return known, waits_in
+
+    def _encode_later(
         self,
-        known: TopicInfo,
-        prepared: tuple[bytes | None, bytes | None, int | None],
-        headers: Headers | None,
+        waits_in: DelayTopic,
         times_ms: tuple[int, int],
-        tag: object = None,
-        on_span: OnSpan | None = None,
-    ) -> Span:
-        """Append a record to its delay topic, with the results of `_prepare` and `_due_time`."""
-        topic, (key, value, partition), (due_ms, now_ms) = known.name, prepared, times_ms
+        known: TopicInfo,
+        arguments: Arguments,
+        tag: object,
+    ) -> Encoded:
+        """Like `_encode`, for a delay topic; `times_ms` is the result of `_due_time`."""
+        (topic, value, key, headers, partition, _), (due_ms, now_ms) = arguments, times_ms
+        key, value, partition = self._prepare(known, value, key, partition)
         key, value = _as_bytes(topic, key, value)
-        running = self._require_accepting()
-        running.network.metadata.use([topic], running.now_ms())
-        waits_in = await running.delay_topics.prepare(topic, self._max_block_ms)
         if partition is None:
             count = len(known.partitions)
             partition = self._partitioner.partition(topic, key, count, known.available)
@@ -782,15 +791,12 @@ class Producer(Client["Running"], Generic[Key, Value]):
             job = delay_steps.DelayedRecord(
                 topic, partition, key, value, header_pairs(headers or ()), due_ms
             )
-            running.delay_topics.check_size(job, waits_in, self._settings.compression)
+            waits_in.check_size(job, self._settings.compression)
             step, pairs = delay_steps.enter_step(job, now_ms)
         except _WRONG_TYPE as error:
             raise _wrong_type(topic, key, value, error) from error
         content = self._content(waits_in.name, step, key, value, pairs)
-        span = await self._append_one((now_ms, content, waits_in.name, step, tag), on_span)
-        if span.result == BATCH_FULL:
-            self._partitioner.batch_full(topic)
-        return span
+        return now_ms, content, waits_in.name, step, tag
 
 
 async def send_records(producer: Producer, records: Iterable[Arguments], on_span: OnSpan) -> None:
@@ -828,6 +834,7 @@ class Running:
         "delay_topics",
         "network",
         "now_ms",
+        "partitioner",
         "raises_unseen",
         "sender",
         "side_topics",
@@ -841,6 +848,7 @@ class Running:
         self.network = network
         self.accumulator = accumulator
         self.sender = sender
+        self.partitioner = partitioner
         self.raises_unseen: bool | None = None
         self.topics: dict[str, TopicInfo] = network.metadata.topics
         self.append = accumulator.append
@@ -856,6 +864,14 @@ class Running:
             on_span(span)
             if span.result != ADDED:
                 self.sender.wake()
+                self._note_delayed(span)
+
+    def _note_delayed(self, span: Span) -> None:
+        """Count a new or full batch of a delay topic for the topic that its records will reach."""
+        if (topic := self.delay_topics.targets.get(span.batch.topic)) is not None:
+            self.network.metadata.use([topic], self.now_ms())
+            if span.result == BATCH_FULL:
+                self.partitioner.batch_full(topic)
 
 
 async def _let_sender_run(delivery: Delivery) -> None:

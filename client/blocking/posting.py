@@ -18,12 +18,13 @@ from datetime import datetime, timedelta
 from typing import Any, Final, cast
 
 from ...protocol.records import PLACE_BYTES
+from ..delay.topic import DelayTopic
 from ..network.metadata import TopicInfo
 from ..produce.accumulator import ADDED, BatchDelivery
 from ..produce.bulk import Encoded, Span, room_for
 from ..produce.delivery import Delivery
 from ..produce.partitioner import FunctionPartitioner
-from ..producer import Headers, Producer, Running
+from ..producer import Producer, Running
 from ..record import RecordMetadata
 from .record_future import FutureTracker, RecordFuture
 
@@ -56,6 +57,10 @@ class Mailbox:
         if partition is None or (type(partition) is int and 0 <= partition < len(known.partitions)):
             return known
         return None
+
+    def delay_topic(self, name: str) -> DelayTopic | None:
+        """Return the delay topic of a topic; None if the loop has to prepare it."""
+        return self._running.delay_topics.find(name)
 
     def post(self, record: Encoded) -> bool:
         """Leave a record for the loop; return False if the caller has to wait for room instead."""
@@ -126,8 +131,9 @@ class PostingProducer(Producer):
         self._futures = FutureTracker()
 
     encode = Producer._encode
-    prepare = Producer._prepare
+    encode_later = Producer._encode_later
     topic_for = Producer._topic_for
+    topics_for_later = Producer._topics_for_later
 
     @property
     def max_block_ms(self) -> int:
@@ -146,17 +152,6 @@ class PostingProducer(Producer):
         """Wait for a record in the loop, which is faster than a wait for its future."""
         await self.take_posted()
         return await Delivery(cast(BatchDelivery, future.batch), future.index)
-
-    async def append_later(
-        self,
-        known: TopicInfo,
-        prepared: tuple[bytes | None, bytes | None, int | None],
-        headers: Headers | None,
-        times_ms: tuple[int, int],
-        future: RecordFuture,
-    ) -> None:
-        """Append a delayed record, with the results of `prepare` and `due_time`."""
-        await self._append_later(known, prepared, headers, times_ms, future, self._futures.follow)
 
     async def take_posted(self) -> None:
         """Return when each record that was posted so far is appended or refused."""

@@ -14,6 +14,7 @@ from ..errors import KafkaTimeout
 from ..lifecycle.process_end import sigterm
 from ..network.metadata import TopicInfo
 from ..options.config import options_of
+from ..produce.bulk import Encoded
 from ..producer import Key, Value
 from ..public_path import repr_in
 from ..record import RecordMetadata
@@ -32,7 +33,7 @@ from .wrappers import (
     starting,
 )
 
-Step = Callable[[TopicInfo, Any, RecordFuture], RecordFuture]
+Encode = Callable[[TopicInfo, producer.Arguments, RecordFuture], Encoded]
 
 
 def opening(
@@ -164,13 +165,16 @@ class Producer(Generic[Key, Value]):
         due_ms, now_ms = times_ms = client.due_time(delay_s, at)
         if due_ms <= now_ms:
             return self.send(topic, value, key, headers, partition)
-
-        def append(known: TopicInfo, value: Any, future: RecordFuture) -> RecordFuture:
-            prepared = client.prepare(known, value, key, partition)
-            self._background.run(client.append_later(known, prepared, headers, times_ms, future))
-            return future
-
-        return self._in_turn(append, self._topic_for(topic, partition), value, self._new_future())
+        known = self._topic_for(topic, partition)
+        waits_in = client.mailbox and client.mailbox.delay_topic(topic)
+        if waits_in is None:
+            known, waits_in = self._background.run(client.topics_for_later(topic, partition))
+        encode = functools.partial(client.encode_later, waits_in, times_ms)
+        arguments = topic, value, key, headers, partition, None
+        future = self._in_turn(encode, known, arguments, self._new_future())
+        if self._background.is_green:
+            self._background.run(client.take_posted())
+        return future
 
     flush = finishing(producer.Producer.flush)
     partitions_for = blocking(producer.Producer.partitions_for)
@@ -201,7 +205,9 @@ class Producer(Generic[Key, Value]):
 
     def _send(self, arguments: producer.Arguments, is_quiet: bool = False) -> RecordFuture:
         known = self._topic_for(arguments[0], arguments[4])
-        return self._in_turn(self._post, known, arguments, self._new_future(is_quiet))
+        return self._in_turn(
+            self._asyncio_client.encode, known, arguments, self._new_future(is_quiet)
+        )
 
     def _topic_for(self, topic: str, partition: int | None) -> TopicInfo:
         """Return the topic of a record; raises the reason why the producer cannot accept it."""
@@ -222,15 +228,15 @@ class Producer(Generic[Key, Value]):
         return future
 
     def _in_turn(
-        self, step: Step, known: TopicInfo, record: Any, future: RecordFuture
+        self, encode: Encode, known: TopicInfo, record: producer.Arguments, future: RecordFuture
     ) -> RecordFuture:
-        """Take a step that may call the program's functions, while no other thread does so."""
+        """Encode and post a record, while no other thread calls the program's functions."""
         if (turn := self._turn) is None:
-            return step(known, record, future)
+            return self._post(encode(known, record, future), future)
         try:  # This includes `acquire`, because Ctrl-C can come as soon as that returns.
             if not turn.acquire(False):
                 self._wait_for(turn)
-            return step(known, record, future)
+            return self._post(encode(known, record, future), future)
         finally:
             try:  # noqa: SIM105 - Ctrl-C can interrupt the code of `suppress`
                 turn.release()
@@ -245,12 +251,10 @@ class Producer(Generic[Key, Value]):
                 "full, or a serializer or partitioner waits for a lock"
             )
 
-    def _post(
-        self, known: TopicInfo, arguments: producer.Arguments, future: RecordFuture
-    ) -> RecordFuture:
-        """Encode a record and pass it on, so that records keep the order of their serializers."""
+    def _post(self, record: Encoded, future: RecordFuture) -> RecordFuture:
+        """Pass a record on; within the turn, so that records keep their serializers' order."""
         client = self._asyncio_client
-        record, mailbox = client.encode(known, arguments, future), client.mailbox
+        mailbox = client.mailbox
         if mailbox is None or not mailbox.post(record):
             self._background.run(client.append(record))
         elif client.has_transactions and (mailbox.may_refuse or future.refusal):

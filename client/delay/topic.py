@@ -7,7 +7,8 @@ delete waiting jobs. So producers and workers repair each delay topic before the
 
 import asyncio
 from collections import defaultdict
-from typing import Final, NamedTuple
+from dataclasses import dataclass
+from typing import Final
 
 from ...protocol.compression import MAX_DECOMPRESSED_BYTES
 from ...protocol.errors import ErrorCode, KafkaError
@@ -39,12 +40,34 @@ MAX_JOB_BYTES: Final = MAX_DECOMPRESSED_BYTES - 1024
 """A worker could not read a larger job with its ticket, nor the jobs behind it."""
 
 
-class DelayTopic(NamedTuple):
+@dataclass(slots=True)
+class DelayTopic:
     """A delay topic that is ready for jobs; `max_job_bytes` is the limit of the jobs' topic."""
 
     name: str
     id: bytes
     max_job_bytes: int
+    is_outdated: bool = False
+
+    def check_size(self, job: DelayedRecord, compression: int) -> None:
+        """Raise MESSAGE_TOO_LARGE for a job that could not reach its topic when it is due."""
+        size_bytes = HEADER_BYTES + record_bytes(job.key, job.value, job.headers)
+        if size_bytes > MAX_JOB_BYTES:
+            message = f"a delayed job may have {MAX_JOB_BYTES} bytes, but this has {size_bytes}"
+            raise KafkaError.of(ErrorCode.MESSAGE_TOO_LARGE, message)
+        if size_bytes <= self.max_job_bytes:
+            return
+        size_bytes = len(
+            build_batch([Record(0, 0, job.key, job.value, (*job.headers,))], compression)
+        )
+        if size_bytes > self.max_job_bytes:
+            self.is_outdated = True  # The next job may find a higher limit.
+            message = (
+                f"a record of {size_bytes} bytes exceeds {MAX_BYTES}={self.max_job_bytes} "
+                f"of topic {job.topic}: raise that config, also of {self.name}, or send "
+                "smaller records"
+            )
+            raise KafkaError.of(ErrorCode.MESSAGE_TOO_LARGE, message)
 
 
 class DelayTopics:
@@ -54,50 +77,37 @@ class DelayTopics:
         """Use a started network."""
         self._network = network
         self._side_topics = side_topics
+        self.targets: dict[str, str] = {}
+        """The topic that the jobs of each prepared delay topic will reach, by the latter's name."""
         self._ready: dict[str, DelayTopic] = {}
         self._locks = defaultdict[str, asyncio.Lock](asyncio.Lock)
 
     async def prepare(self, topic: str, timeout_ms: int) -> DelayTopic:
         """Return the delay topic of `topic`, ready for jobs; raises the errors of the cluster."""
-        if (ready := self._find(topic)) is not None:
+        if (ready := self.find(topic)) is not None:
             return ready
         name = delay_topic_of(topic)
         try:
             async with asyncio.timeout(timeout_ms / 1000), self._locks[topic]:
-                ready = self._find(topic) or await self._prepare(topic, timeout_ms)
+                ready = self.find(topic) or await self._prepare(topic, timeout_ms)
         except KafkaError as error:
             error.add_note(f"the delayed jobs of {topic!r} need the topic {name!r}")
             raise
         except TimeoutError:
             raise KafkaTimeout(f"topic {name!r} was not ready within {timeout_ms} ms") from None
-        self._ready[topic] = ready
+        self._ready[topic], self.targets[name] = ready, topic
         return ready
 
-    def check_size(self, job: DelayedRecord, waits_in: DelayTopic, compression: int) -> None:
-        """Raise MESSAGE_TOO_LARGE for a job that could not reach its topic when it is due."""
-        size_bytes = HEADER_BYTES + record_bytes(job.key, job.value, job.headers)
-        if size_bytes > MAX_JOB_BYTES:
-            message = f"a delayed job may have {MAX_JOB_BYTES} bytes, but this has {size_bytes}"
-            raise KafkaError.of(ErrorCode.MESSAGE_TOO_LARGE, message)
-        if size_bytes <= waits_in.max_job_bytes:
-            return
-        size_bytes = len(
-            build_batch([Record(0, 0, job.key, job.value, (*job.headers,))], compression)
-        )
-        if size_bytes > waits_in.max_job_bytes:
-            self._ready.pop(job.topic, None)  # The next job may find a higher limit.
-            message = (
-                f"a record of {size_bytes} bytes exceeds {MAX_BYTES}={waits_in.max_job_bytes} "
-                f"of topic {job.topic}: raise that config, also of {waits_in.name}, or send "
-                "smaller records"
-            )
-            raise KafkaError.of(ErrorCode.MESSAGE_TOO_LARGE, message)
+    def find(self, topic: str) -> DelayTopic | None:
+        """Return the delay topic if it was prepared, and has not been replaced since.
 
-    def _find(self, topic: str) -> DelayTopic | None:
-        """Return the delay topic if it was prepared, and has not been replaced since."""
+        Any thread can call this.
+        """
         ready = self._ready.get(topic)
-        known = None if ready is None else self._network.metadata.topics.get(ready.name)
-        return ready if ready and known and known.id == ready.id else None
+        if ready is None or ready.is_outdated:
+            return None
+        known = self._network.metadata.topics.get(ready.name)
+        return ready if known and known.id == ready.id else None
 
     async def _prepare(self, topic: str, timeout_ms: int) -> DelayTopic:
         network, name = self._network, delay_topic_of(topic)

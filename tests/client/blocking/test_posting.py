@@ -137,6 +137,14 @@ def test_each_function_runs_once_for_a_record_and_in_the_callers_thread(shared_b
     assert calls == [(threading.current_thread(), each) for each in values]
 
 
+def test_delayed_records_do_not_wait_for_the_loop(shared_broker):
+    with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        first = producer.send_later("reminders", b"first", delay_s=600).result()
+        with paused_loop():
+            futures = [producer.send_later("reminders", b"next", delay_s=600) for _ in range(3)]
+        assert [each.result().offset - first.offset for each in futures] == [1, 2, 3]
+
+
 def test_a_serializer_with_state_runs_alone_and_its_records_keep_their_order(leader):
     def number(_):
         before = state[0]
