@@ -164,12 +164,12 @@ class PostingProducer(Producer):
         await self.close(timeout)
 
     async def commit_transaction(self) -> None:
-        """Commit, with all records whose `send` has returned."""
+        """Commit all sent records; see `minikafka.Producer.commit_transaction`."""
         with self._ending_transaction():
             await super().commit_transaction()
 
     async def abort_transaction(self) -> None:
-        """Abort, with all records whose `send` has returned."""
+        """Abort all sent records; see `minikafka.Producer.abort_transaction`."""
         with self._ending_transaction():
             await super().abort_transaction()
 

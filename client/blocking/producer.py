@@ -180,8 +180,8 @@ class Producer(Generic[Key, Value]):
     partitions_for = blocking(producer.Producer.partitions_for)
 
     begin_transaction = blocking(producer.Producer.begin_transaction)
-    commit_transaction = delivering(producer.Producer.commit_transaction)
-    abort_transaction = delivering(producer.Producer.abort_transaction)
+    commit_transaction = delivering(PostingProducer.commit_transaction)
+    abort_transaction = delivering(PostingProducer.abort_transaction)
     send_offsets_to_transaction = blocking(producer.Producer.send_offsets_to_transaction)
 
     @contextlib.contextmanager

@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from unittest import mock
 
 import pytest
 
@@ -203,6 +204,23 @@ def test_a_record_that_is_posted_while_the_loop_takes_others_stays_counted(leade
         block_until(lambda: posting.room_for is not post_meanwhile)
         producer.flush()
         assert producer._asyncio_client.mailbox._size_bytes == 0
+
+
+def test_a_record_that_is_posted_after_the_loop_has_listed_the_others_is_not_dropped(leader):
+    class Posted(list):
+        def copy(self):
+            records = super().copy()
+            if records and late:
+                assert can_post(producer)
+                late.clear()
+            return records
+
+    late = [True]
+    with producer_of(leader) as producer:
+        producer._asyncio_client.mailbox._records = Posted()
+        producer.send("t", b"first")
+        block_until(lambda: not late)
+    assert values_of(leader) == [b"first", b"v"]
 
 
 def test_an_interrupted_serializer_sends_nothing_and_leaves_the_turn_to_others(leader):
@@ -414,6 +432,30 @@ def test_a_record_is_in_the_transaction_or_raises_if_another_thread_commits(shar
     assert not any(future.exception(0) for _, future in accepted)
     stored = [each.value for each in shared_broker.records("posted-commit")]
     assert stored == [value for value, _ in accepted]
+
+
+@pytest.mark.parametrize("end", ["commit", "abort"])
+def test_send_raises_if_the_end_of_a_transaction_has_just_emptied_the_mailbox(shared_broker, end):
+    def send_and_end(timeout_ms):
+        """In the loop: let another thread send, until it has returned or waits for the loop."""
+        sending.append(pool.submit(producer.send, name, b"late"))
+        block_until(lambda: sending[0].done() or client.take_posted.called)
+        return end_in_sender(timeout_ms)
+
+    name, sending = f"emptied-{end}", []
+    with (
+        Producer(**shared_broker.client_options, transactional_id=name) as producer,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        producer.begin_transaction()
+        producer.send(name, b"early")
+        client = producer._asyncio_client
+        client.take_posted = mock.Mock(wraps=client.take_posted)
+        end_in_sender = getattr(client._running.sender, end)
+        with mock.patch.object(client._running.sender, end, mock.Mock(wraps=send_and_end)):
+            getattr(producer, f"{end}_transaction")()
+        with pytest.raises(KafkaError, match="transaction"):
+            sending[0].result()
 
 
 def test_send_raises_if_the_transaction_ends_while_it_serializes(shared_broker):
