@@ -5,16 +5,24 @@ import math
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from decimal import Decimal
-from typing import Any
+from typing import Annotated, Any
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
-from pydantic import BaseModel, Field, SecretStr, computed_field, create_model, field_validator
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    Field,
+    SecretStr,
+    computed_field,
+    create_model,
+    field_validator,
+)
 
 from minikafka.serializers import json_deserializer_for, json_serializer_for
 
-BERLIN = ZoneInfo("Europe/Berlin")
+REPEATED_TIME = datetime(2030, 10, 27, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))
 
 
 @dataclass
@@ -58,6 +66,10 @@ class Strict(BaseModel, strict=True, extra="forbid"):
 
 class Private(BaseModel):
     _note: str = ""
+
+
+class Open(BaseModel, extra="allow"):
+    pass
 
 
 class Doubling(BaseModel):
@@ -115,6 +127,8 @@ def with_note():
         (UUID | str, str(UUID(int=1)), ""),
         (dict[str, bytes], {"a": b"\xff"}, r"\['a'\]"),
         (Private, with_note(), r"\._note"),
+        (Open, Open(day=date.max), r"\.day"),
+        (set[datetime | UUID | str], {REPEATED_TIME, str(UUID(int=1))}, ""),
         (Doubling, Doubling(number=1), r"\.number"),
         (Order, Order(uuid4(), "hunter2"), r"\.total"),
         (Order, {"id": uuid4(), "total": 1}, ""),
@@ -132,12 +146,17 @@ def test_a_value_that_would_change_is_refused_with_its_field(kind, value, path):
 
 @pytest.mark.parametrize("fold", [0, 1])
 def test_a_time_in_the_repeated_hour_keeps_its_instant(fold):
-    time = datetime(2030, 10, 27, 2, 30, tzinfo=BERLIN, fold=fold)
+    time = REPEATED_TIME.replace(fold=fold)
     model = create_model("Model", at=datetime, every=set[datetime], by=dict[datetime, int])
     kind = holder(model)
     arrived = carried(kind, kind(model(at=time, every={time}, by={time: 1}))).part
     times = [carried(datetime, time), arrived.at, *arrived.every, *arrived.by]
     assert [each.astimezone(UTC) for each in times] == [time.astimezone(UTC)] * 4
+
+
+def test_a_time_in_the_repeated_hour_may_arrive_in_another_zone():
+    in_utc = Annotated[datetime, AfterValidator(lambda time: time.astimezone(UTC))]
+    assert carried(in_utc, REPEATED_TIME) == datetime(2030, 10, 27, 0, 30, tzinfo=UTC)
 
 
 @pytest.mark.parametrize(
