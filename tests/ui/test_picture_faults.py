@@ -203,13 +203,13 @@ def test_five_nodes_fit_a_projector_and_internal_warnings_are_folded():
     with Cluster(nodes=5) as cluster, start_ui(cluster) as ui:
         page = ui.open(viewport=PROJECTOR)
         page.get_by_role("button", name="Keys choose partitions").click()
-        for _ in range(6):
-            page.get_by_role("button", name="Write alice").click()
-        expect(page.locator(".replica .mark")).to_have_count(6 * 3 * 3)
+        for rounds in range(1, 7):
+            page.locator("button:not([aria-busy])", has_text="Write alice").click()
+            expect(page.locator(".replica .mark")).to_have_count(rounds * 3 * 3)
         expect(page.locator("[data-reads]")).to_have_count(1)
         figure = page.locator("figure")
         for _ in ("en", "ko"):
-            box = figure.bounding_box()
+            box = figure.locator(".pan").bounding_box()
             assert box["y"] + box["height"] <= PROJECTOR["height"]
             assert page.locator(".pan").evaluate("(each) => each.scrollWidth <= each.clientWidth")
             assert figure.evaluate(SMALLEST_TEXT) >= 14

@@ -212,9 +212,9 @@ export class LiveView {
     const result = lost ? sign("error", t("ledgerLost", lost, acknowledged))
       : checked > 0 && sign("ok", found === acknowledged ? t("ledgerAll", found) : t("ledgerNone", checked));
     return h("div", { key: "ledger", class: "ledger" },
-      result && h("p", { key: "result" }, result),
-      h("p", { key: "counts" }, h("i", { class: "own" }), t("ledger", acknowledged),
+      h("p", null, h("i", { class: "own" }), t("ledger", acknowledged),
         others.map(([name, count]) => count > 0 && [" ", t(name, count)])),
+      result && h("p", null, result),
       h("button", { key: "check", onclick: () => this.#ledger.look() }, t("checkRecords")));
   }
 
