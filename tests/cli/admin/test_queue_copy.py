@@ -39,7 +39,7 @@ from minikafka.tasks.formats.hook_log import CHECKPOINT_KEY, Checkpoint, TopicEn
 from minikafka.tasks.formats.names import owned_by
 from minikafka.tasks.sending import close_senders
 from minikafka.tasks.worker import hook_sender, scheduler
-from minikafka.tasks.worker._upkeep import Upkeep
+from minikafka.tasks.worker.upkeep import Upkeep
 from minikafka.testing import Broker
 from minikafka.transport.connector import PLAINTEXT
 

@@ -12,7 +12,7 @@ from minikafka import AdminClient
 from minikafka.client.copies import CopyProducer, ensure_for
 from minikafka.tasks import Job, Queue, QueueWorker
 from minikafka.tasks.sending import close_senders, queue_topic
-from minikafka.tasks.worker._upkeep import Upkeep
+from minikafka.tasks.worker.upkeep import Upkeep
 from minikafka.testing import Broker
 
 from ...support.power_failure import lose_records
