@@ -119,7 +119,10 @@ async def test_a_deeply_nested_request_is_refused(page):
         ("/api/topics", {}, "'name' is missing"),
         ("/api/topics", [], "JSON object"),
         ("/api/topics", {"name": "x", "partitions": "2"}, "'partitions' must be of type int"),
+        ("/api/topics", {"name": "x", "partitions": 0}, "'partitions' must be from 1 to"),
+        ("/api/topics", {"name": "x", "partitions": 2**31}, "'partitions' must be from 1 to"),
         ("/api/topics", {"name": "a b"}, "a b"),
+        ("/api/groups/x/offsets", {"partitions": [7]}, "a list of objects"),
         ("/api/topics", {"name": "x", "configs": {"retention.ms": 5}}, "must be a string"),
         ("/api/topics/x/messages", {"value": "text"}, "content must be"),
         ("/api/topics/x/messages", {"value": {"base64": "?"}}, "base64"),
@@ -133,6 +136,21 @@ async def test_wrong_fields_are_named(page, path, body, reason):
     status, value = await page.request("POST", path, body)
     assert status == 400
     assert reason in value["error"]
+
+
+async def test_only_a_plan_for_its_own_topic_deletes_records(page):
+    await page.request("POST", "/api/topics", {"name": "planned", "partitions": 1})
+    await page.request("POST", "/api/topics/planned/messages", {"value": {"text": "kept"}})
+    path = "/api/topics/planned/delete-records"
+    [plan] = (await page.request("POST", path, {"dry_run": True})).value["deletions"]
+    for wrong, reason in (
+        (None, "'deletions' is missing"),
+        ([plan | {"topic": "other"}], "must be one of planned"),
+        ([plan | {"offsets": [[0, 0, -1]]}], "3 numbers from 0"),
+    ):
+        status, value = await page.request("POST", path, {"deletions": wrong})
+        assert (status, reason in value["error"]) == (400, True), value
+    assert len((await page.get("/api/topics/planned/messages"))["messages"]) == 1
 
 
 async def test_a_retention_limit_for_jobs_is_set_with_a_warning(page):

@@ -68,6 +68,7 @@ async def test_a_pause_holds_jobs_and_a_cancelled_one_never_runs(mail, admin):
         assert mail.sent == []
         await operating.resume(admin, state)
         await mail.state(is_paused=False, waiting=0)
+        await until(lambda: worker.statistics.cancelled)
     assert (mail.sent, worker.statistics.cancelled) == (["bob"], 1)
     assert await mail.jobs() == {"ann": "cancelled", "bob": "done", "eve": "cancelled"}
     with pytest.raises(ValueError, match=bob.id):

@@ -10,6 +10,8 @@ import { deletedRecords } from "../records/deleted.js";
 import { DeadJobs, JobSearch, argumentsColumn, errorColumn, scrollToSearch, second, taskColumn, timeColumn } from "./jobs.js";
 
 const KINDS = ["waiting", "delayed", "dead"];
+/** So many characters of an id are enough to search for the job. */
+const SHORT_ID = 8;
 const PAUSE_MINUTES = [10, 60, 480];
 /** What an operator can do with a job in each state. */
 const VERBS = { waiting: ["cancel"], delayed: ["cancel"], retrying: ["retry", "cancel"], dead: ["retry", "cancel"] };
@@ -231,7 +233,7 @@ export class QueueView {
     const { was } = await this.#send("retry-job", { id: job.job_id });
     if (was === "dead") this.#dead.expire();
     this.#search.repeat();
-    return this.#due(t("jobIsDue", job.task, job.job_id));
+    return this.#due(t("jobIsDue", job.task, job.job_id.slice(0, SHORT_ID)));
   }
 
   /** The result of a retry, with the reason if nothing is going to run yet. */
@@ -248,7 +250,7 @@ export class QueueView {
       submit: async () => {
         await this.#send("cancel-job", { id: job.job_id });
         this.#search.repeat();
-        return { done: t("jobCancelled", job.task, job.job_id) };
+        return { done: t("jobCancelled", job.task, job.job_id.slice(0, SHORT_ID)) };
       },
     };
   }
