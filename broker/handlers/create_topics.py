@@ -3,8 +3,9 @@
 import asyncio
 import logging
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
+from functools import lru_cache, partial
 
 from ...protocol.api.create_topics import (
     CreateTopicsRequest,
@@ -28,6 +29,9 @@ from ..requests.permissions import DESCRIBE_CONFIGS, TOPIC
 from .shared.configs import ConfigEntry, topic_entries
 from .shared.topics import change_topics
 
+Describe = Callable[[tuple[tuple[str, str], ...]], list[CreateTopicsResponseConfig]]
+"""Returns all configs of a topic that has these configs of its own."""
+
 log = logging.getLogger("minikafka.create_topics")
 
 
@@ -48,8 +52,11 @@ async def handle(
     changes = [(topic.name, partial(decide, topic)) for topic in topics]
     decisions = await change_topics(changes, context, lambda: not exchange.is_lost)
     answers: list[CreateTopicsResponseTopic] = []
+    describe = lru_cache(1)(partial(_all_configs, context))  # Most topics of a request are alike.
     for topic, decision in zip(topics, decisions, strict=False):
-        answers.append(answer := _answer_for(topic, decision, request.validate_only, context))
+        answers.append(answer := _answer_for(topic, decision, describe, context))
+        if request.validate_only:
+            answer.topic_id = ZERO_UUID
         if not exchange.session.access.allows(DESCRIBE_CONFIGS, TOPIC, topic.name):
             _hide_configs(answer)
         await asyncio.sleep(0)  # An answer lists all configs of its topic.
@@ -68,17 +75,14 @@ def _decide(image: Image, topic: CreateTopicsRequestTopic, context: Context) -> 
 
 
 def _answer_for(
-    topic: CreateTopicsRequestTopic, decision: CommandResult, validate_only: bool, context: Context
+    topic: CreateTopicsRequestTopic, decision: CommandResult, describe: Describe, context: Context
 ) -> CreateTopicsResponseTopic:
     if decision.error_code:
         return _refused(topic.name, decision.error_code, decision.message)
     configs = {each.name: each.value for each in topic.configs}
     for warning in warn_of_no_effect(TopicConfig, configs, context.config.flush):
         log.warning("topic %s: %s", topic.name, warning)
-    answer = _created(decision.value, context)
-    if validate_only:
-        answer.topic_id = ZERO_UUID
-    return answer
+    return _created(decision.value, describe)
 
 
 def _new_topic(topic: CreateTopicsRequestTopic) -> NewTopic:
@@ -89,18 +93,24 @@ def _new_topic(topic: CreateTopicsRequestTopic) -> NewTopic:
     )
 
 
-def _created(records: list[MetadataRecord], context: Context) -> CreateTopicsResponseTopic:
+def _created(records: list[MetadataRecord], describe: Describe) -> CreateTopicsResponseTopic:
     created = next(each for each in records if isinstance(each, TopicCreated))
     partitions = [each for each in records if isinstance(each, PartitionCreated)]
-    topic = TopicImage(created.name, created.topic_id, dict(created.configs))
     return CreateTopicsResponseTopic(
-        name=topic.name,
-        topic_id=topic.topic_id,
+        name=created.name,
+        topic_id=created.topic_id,
         error_code=ErrorCode.NONE,
         num_partitions=len(partitions),
         replication_factor=len(partitions[0].replicas),
-        configs=[_answer(entry) for entry in topic_entries(context.live, topic)],
+        configs=describe(tuple(created.configs.items())),
     )
+
+
+def _all_configs(
+    context: Context, own: tuple[tuple[str, str], ...]
+) -> list[CreateTopicsResponseConfig]:
+    topic = TopicImage("", ZERO_UUID, dict(own))
+    return [_answer(entry) for entry in topic_entries(context.live, topic)]
 
 
 def _hide_configs(answer: CreateTopicsResponseTopic) -> None:

@@ -3,9 +3,11 @@
 import logging
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
+from minikafka.broker.handlers import create_topics
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,
     CreateTopicsRequestAssignment,
@@ -52,6 +54,16 @@ async def test_a_topic_is_usable_when_the_response_arrives(node: ServedNode, ver
     (answer,) = await created(node, topic_of(partitions=2), version=version)
     assert (answer.name, answer.error_code) == ("orders", ErrorCode.NONE)
     assert (await node.produce("orders", batch_of(), index=1)).error_code == ErrorCode.NONE
+
+
+async def test_topics_with_equal_configs_share_their_description(node, monkeypatch) -> None:
+    entries = Mock(wraps=create_topics.topic_entries)
+    monkeypatch.setattr(create_topics, "topic_entries", entries)
+    short = topic_of("short", configs=[("retention.ms", "1000")])
+    answers = await created(node, *map(topic_of, "abc"), short)
+    values = [c.value for each in answers for c in each.configs if c.name == "retention.ms"]
+    assert values == ["604800000"] * 3 + ["1000"]
+    assert entries.call_count == 2
 
 
 async def test_the_response_has_counts_and_options_from_v5_and_the_id_from_v7(
