@@ -11,7 +11,7 @@ from minikafka.benchmarks import runner
 from minikafka.benchmarks.process import ROOT, Python
 from minikafka.benchmarks.report import Table
 from minikafka.benchmarks.suite import Case, Effort, Suite
-from minikafka.benchmarks.suites import SUITES
+from minikafka.benchmarks.suites import SUITES, following
 from minikafka.benchmarks.targets import Target
 
 pytestmark = [
@@ -202,3 +202,8 @@ def test_the_readme_has_the_measured_rates_in_thousands(readme, row):
     page = (ROOT / "docs/performance.md").read_text("utf-8")
     (thousands,) = re.findall(rf"\| {row} \| records/s \| ([\d,]+),\d{{3}} \|", page)
     assert f" {thousands},000" in (ROOT / readme).read_text("utf-8")
+
+
+async def test_the_queue_to_search_is_filled(broker):
+    await following._fill(broker, 10)
+    assert len(broker.records("minikafka-queue.mail")) == 10

@@ -26,6 +26,7 @@ from ..suite import Case, Effort, Figures, Rounds, Suite
 from ..targets import Target, installed
 
 JOBS: Final = 1_000_000
+PARTITIONS: Final = 8
 BATCH_BYTES: Final = 2048
 """A few jobs, as from a busy web server."""
 TICKS: Final = 5
@@ -36,13 +37,13 @@ def _confirm(order_id: int, to: str) -> None:
 
 
 async def _fill(broker: testing.Broker, count: int) -> None:
-    mail = Queue("mail")
-    confirm, topic, partitions = mail.task(_confirm), mail.names.topic, mail.topic.partition_count
-    broker.create_topic(topic, partitions)
+    mail = Queue("mail", partitions=PARTITIONS)
+    confirm, topic = mail.task(_confirm), mail.names.topic
+    broker.create_topic(topic, PARTITIONS)
     async with Producer(**broker.client_options, batch_size_bytes=BATCH_BYTES) as producer:
         for number in range(count):
             job = confirm.job(number, to="alice@example.org")
-            await producer.send(topic, job.envelope, partition=number % partitions)
+            await producer.send(topic, job.envelope, partition=number % PARTITIONS)
 
 
 def _search(_: Connection, servers: str) -> Figures:

@@ -61,7 +61,7 @@ def _new_queue(cluster: Cluster) -> Generator[Place]:
     yield queue
     if cluster.target.is_kafka_compatible:
         with cluster.connect() as connection:
-            connection.delete_topic(Queue(queue.name).topic.name)
+            connection.delete_topic(Queue(queue.name).names.topic)
 
 
 def _ask(running: Child, message: object) -> Any:
@@ -199,7 +199,7 @@ def _backlog(cluster: Cluster, effort: Effort) -> Rounds:
         envelope, builder = call(python, queues.enqueue_one, queue), BatchBuilder()
         for _ in range(BATCH_LENGTH):
             builder.append(int(time.time() * 1000), None, envelope)
-        topic = Queue(queue.name).topic
+        topic = Queue(queue.name)._topic
         times = effort.count(BACKLOG // BATCH_LENGTH // topic.partition_count)
         cluster.fill(topic.name, bytes(builder.build()), times)
         with child(python, queues.work_silently, queue) as worker:

@@ -173,7 +173,7 @@ def test_an_external_pool_that_keeps_a_tenant_misleads_no_relay(app):
         engine = sa.create_engine(f"{PSYCOPG}://", poolclass=sa.NullPool, creator=pool.getconn)
         with engine.begin() as connection:
             connection.exec_driver_sql("SET search_path = acme")
-        plain, listening = (Outbox(engine, sa.MetaData()).service for _ in range(2))
+        plain, listening = (Outbox(engine, sa.MetaData())._service for _ in range(2))
         plain.backlog.count()
         assert plain.database.schema == "public"
         sa.event.listen(engine, "connect", lambda *_: None)
