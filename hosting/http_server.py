@@ -208,9 +208,10 @@ class _Messages:
         """Return the next request; raises _Unreadable, TimeoutError and EOFError."""
         async with asyncio.timeout(self._limits.request_timeout_s):
             head = await self._next_event()
+            if isinstance(head, h11.Request):  # A refusal of HEAD must not have a body either.
+                self._method = head.method.decode()
             if not isinstance(head, h11.Request) or not head.http_version.startswith(b"1."):
                 raise _Unreadable(HTTPStatus.BAD_REQUEST, "the request is not in HTTP/1.1")
-            self._method = head.method.decode()
             request = Request(self._method, head.target.decode(), list(head.headers))
             if not self._limits.body_bytes:
                 return request

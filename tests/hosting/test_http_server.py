@@ -87,3 +87,7 @@ async def test_a_refused_request_gets_its_reason_and_is_the_last(streams, case):
     [(status, reason)] = await responses(streams, request + PUT + b"\r\n")
     assert status == expected
     assert re.search(cause, reason)
+
+
+async def test_a_refusal_of_head_has_no_body(streams):
+    assert await responses(streams, b"HEAD / HTTP/2.0\r\n\r\n") == [(400, b"")]
