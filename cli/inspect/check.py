@@ -11,7 +11,6 @@ Green operations succeeded, red ones failed, and the result of amber ones is unk
 """
 
 import gc
-import re
 import textwrap
 from collections.abc import Iterator
 from pathlib import Path
@@ -26,7 +25,7 @@ from ...history.evidence import Promises
 from ...history.finding import Finding
 from ...history.timeline import describe
 from ...hosting.installation import how_to_install
-from ...hosting.text_files.text_encoding import decode
+from ...hosting.text_files.text_encoding import decode_chunks
 from ...tutorials.labs import pictures
 from ..command import output_option
 from ..failure import WRONG_USAGE, Failure
@@ -34,6 +33,7 @@ from ..terminal.table import show
 
 COLUMNS: Final = ("check", "violations", "allowed", "verdict", "what_it_finds")
 COLORS: Final = {"ok": "#2ca02c", "fail": "#c0392b", "info": "#e0a03c"}
+READ_BYTES: Final = 64 << 10
 WIDTH_INCHES: Final = 12.0
 LANE_INCHES: Final = 0.7
 TITLE_INCHES: Final = 1.3
@@ -132,13 +132,17 @@ def _judge(history: Path, promises: Promises) -> Report:
 
 
 def _lines(history: Path) -> Iterator[str]:
-    try:
-        text = decode(history.read_bytes(), history)
-    except ValueError as error:
-        raise BadHistory(str(error)) from None
-    yield from (
-        line[0] for line in re.finditer(r".*\n|.+", text)
-    )  # A list would double the memory.
+    rest = ""
+    with history.open("rb") as file:
+        try:
+            for text in decode_chunks(iter(lambda: file.read(READ_BYTES), b""), history):
+                rest += text
+                if "\n" in text:
+                    *lines, rest = rest.split("\n")
+                    yield from lines
+        except ValueError as error:
+            raise BadHistory(str(error)) from None
+    yield rest
 
 
 def _headline(report: Report) -> str:

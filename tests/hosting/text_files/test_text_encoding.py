@@ -1,6 +1,7 @@
 """Every reader of a user's file accepts the same encodings, and names the remedy for others."""
 
 import codecs
+import tracemalloc
 from pathlib import Path
 
 import click
@@ -15,6 +16,7 @@ from minikafka.cli.node.node_options import read_file, read_kafka_file
 from minikafka.client.options.config_file import read_settings
 from minikafka.hosting.text_files.pem import read_pem
 from minikafka.hosting.text_files.placeholders import resolve
+from minikafka.hosting.text_files.text_encoding import decode, decode_chunks
 from minikafka.registry import schema_file
 
 
@@ -38,7 +40,7 @@ READERS = {
         '{"title":\n"é"}',
         '{"title":\n"é"}',
     ),
-    "history": (lambda path: [*check._lines(Path(path))], "é\u2028\nb", ["é\u2028\n", "b"]),
+    "history": (lambda path: [*check._lines(Path(path))], "é\u2028\nb", ["é\u2028", "b"]),
 }
 
 
@@ -77,3 +79,22 @@ def test_another_encoding_is_refused_with_the_remedy(reader: str):
         # The callers of the others add the path, except for the secret, whose path may be one.
         if reader not in ("password", "schema", "container's secret"):
             assert "saved is not" in str(refused.value)
+
+
+def test_a_history_is_not_held_in_memory():
+    Path("saved").write_bytes(b"%b\n" % (b"x" * 4000) * 1000)
+    decode(b"", "nothing")  # It imports a library.
+    tracemalloc.start()
+    try:
+        assert sum(len(line) == 4000 for line in check._lines(Path("saved"))) == 1000
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak_bytes < 1_000_000
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("text", ["", "a", "é\r\n😀\r\r\n\r"])
+def test_a_chunk_may_end_within_a_mark_a_character_or_a_line_end(encoding: str, text: str):
+    chunks = [bytes([each]) for each in text.encode(encoding)]
+    assert "".join(decode_chunks(chunks, "it")) == text.replace("\r\n", "\n").replace("\r", "\n")
