@@ -1,4 +1,4 @@
-"""Delayed jobs for a topic that was deleted after the producer last used it."""
+"""The partitions of delayed jobs, also in a topic that was deleted since its last use."""
 
 import pytest
 
@@ -41,3 +41,15 @@ async def test_a_delayed_job_names_its_deleted_topic_if_the_broker_creates_none(
         with pytest.raises(KafkaError, match="no topic 'orders'") as refusal:
             await producer.send_later("orders", b"later", delay_s=60)
     assert refusal.value.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
+
+async def test_delayed_jobs_without_keys_change_their_partition_with_full_batches(broker):
+    where = {"bootstrap_servers": broker.bootstrap_servers}
+    async with Producer(batch_size_bytes=1000, **where) as producer, AdminClient(**where) as admin:
+        await admin.create_topics([NewTopic("orders", 20)])
+        choose = producer._partitioner.partition
+        chosen = []
+        producer._partitioner.partition = lambda *args: chosen.append(choose(*args)) or chosen[-1]
+        for _ in range(50):
+            await producer.send_later("orders", bytes(300), delay_s=60)
+    assert len(set(chosen)) > 1
