@@ -93,6 +93,7 @@ class DeserializationError(InvalidRecord):
 
     record: ConsumerRecord
     """The record, with its key and value as bytes."""
+    seek_to: tuple[tuple[str, int], int]  # pyright: ignore[reportIncompatibleVariableOverride, reportGeneralTypeIssues]
 
 
 @public

@@ -959,8 +959,10 @@ def _too_large(topic: str, partition: int | None, size_bytes: int, limit_bytes: 
 
 
 def _wrong_type(topic: str, key: Any, value: Any, error: Exception) -> TypeError:
+    if all(isinstance(each, bytes | bytearray | memoryview | None) for each in (key, value)):
+        return TypeError(f"the headers for {topic} must be pairs of str and bytes ({error})")
     types = f"key {type(key).__name__}, value {type(value).__name__}"
     return TypeError(
-        f"a record for {topic} has {types}: key and value must be bytes or None, and headers pairs "
-        f"of str and bytes; encode them, or give key_serializer and value_serializer ({error})"
+        f"a record for {topic} has {types}: key and value must be bytes or None; encode them, or "
+        f"give key_serializer and value_serializer ({error})"
     )

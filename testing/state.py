@@ -68,6 +68,8 @@ class Clock:
 
     def advance(
         self,
+        duration: timedelta = timedelta(),
+        /,
         *,
         days: float = 0,
         hours: float = 0,
@@ -83,7 +85,7 @@ class Clock:
         delayed jobs and retries that became due. Timeouts of connections and requests do not
         change. Raises ValueError for a time that is not positive.
         """
-        duration = timedelta(
+        duration += timedelta(
             days=days, hours=hours, minutes=minutes, seconds=seconds, milliseconds=milliseconds
         )
         self._advance_ms(round(duration / MILLISECOND))

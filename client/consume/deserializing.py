@@ -30,9 +30,7 @@ def record_deserializer(
             if value is not None and value_deserializer is not None:
                 value = value_deserializer(value)
         except Exception as cause:  # A program's function may raise anything.
-            error = error_of(record, cause, f"; seek to {offset + 1} to go on")
-            error.seek_to = (topic, partition), offset + 1
-            raise error from cause
+            raise error_of(record, cause, f"; seek to {offset + 1} to go on") from cause
         return make_record(
             ConsumerRecord,
             (topic, partition, offset, timestamp, timestamp_type, key, value, headers, epoch),
@@ -46,4 +44,5 @@ def error_of(record: ConsumerRecord, cause: Exception, remedy: str = "") -> Dese
     where = f"{record.topic}-{record.partition} offset {record.offset}"
     error = DeserializationError(f"{where} cannot be decoded: {cause}{remedy}")
     error.record, error.__cause__ = record, cause
+    error.seek_to = (record.topic, record.partition), record.offset + 1
     return error

@@ -168,6 +168,8 @@ async def test_a_value_of_a_wrong_type_is_refused(shared_broker):
         for wrong in ("text", 5, ["x"]):
             with pytest.raises(TypeError, match="value_serializer"):
                 await producer.send("types", wrong)
+        with pytest.raises(TypeError, match=r"^the headers for types must be pairs"):
+            await producer.send("types", b"right", headers={"trace": "text"})
         await producer.send_and_wait("types", b"right")
     assert len(await read_all(shared_broker, "types", 1)) == 1
 

@@ -2,6 +2,7 @@
 
 import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 
 import confluent_kafka
 import pytest
@@ -196,7 +197,7 @@ def test_retention_deletes_old_records_and_keeps_those_written_after_the_advance
     broker.produce(TOPIC, b"old")
     broker.clock.advance(hours=100)
     assert values(broker) == [b"old"]
-    broker.clock.advance(hours=100)
+    broker.clock.advance(timedelta(hours=100))
     assert values(broker) == []
     old_ms = int(time.time() * 1000) - HOUR_MS
     broker.produce(TOPIC, b"new")

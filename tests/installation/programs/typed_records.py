@@ -8,6 +8,7 @@ from uuid import UUID, uuid4
 from pydantic import BaseModel
 
 from minikafka import Consumer, ConsumerRecord, Producer, ShareConsumer, ShareRecord, Worker, sync
+from minikafka.errors import DeserializationError
 from minikafka.serializers import (
     json_deserializer_for,
     json_serializer_for,
@@ -112,3 +113,7 @@ async def workers() -> None:
     Worker(orders, lambda record: assert_type(record.value, Order))
     Worker(orders, greet)  # wrong
     Worker(shared, greet)  # wrong
+
+
+def skip(consumer: sync.Consumer[str, Order], error: DeserializationError) -> None:
+    consumer.seek(*error.seek_to)
