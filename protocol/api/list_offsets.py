@@ -66,7 +66,8 @@ class ListOffsetsRequest:
     """
 
     replica_id: int = field(INT32, default=-1)
-    isolation_level: int = field(INT8, "2+", default=0)
+    isolation_level: int = field(INT8, "2+", default=0, ignorable=True)
+    """A broker that lacks this field has no transactions either."""
     topics: list[ListOffsetsRequestTopic] = field(array(ListOffsetsRequestTopic))
     timeout_ms: int = field(INT32, "10+", default=0, ignorable=True)
 
