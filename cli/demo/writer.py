@@ -45,23 +45,23 @@ class Writer:
 
     async def run(self, options: Mapping[str, Any]) -> None:
         """Send all records with a producer that has these options; raises Failure if one failed."""
-        try:
-            await self._send_all(options)
-        finally:
-            # After Ctrl-C, the client would log each failure that nobody has looked at.
-            self._in_flight.count_answered()
+        async with Producer(**options) as producer:
+            try:
+                await self._send_all(producer)
+            finally:
+                # After Ctrl-C, `close` would log each failure that nobody has looked at.
+                self._in_flight.abandon()
 
-    async def _send_all(self, options: Mapping[str, Any]) -> None:
+    async def _send_all(self, producer: Producer) -> None:
         ledger = self._ledger
         window = min(MAX_IN_FLIGHT, self._record_count // IN_FLIGHT_SHARE)
-        async with Producer(**options) as producer:
-            for _ in range(self._record_count):
-                number = ledger.add()
-                self._in_flight.add(await producer.send(TOPIC, ledger.value(number)))
-                if number % SETTLE_RECORDS == 0:
-                    await self._settle(window)
-                    await self._pause(number)
-            await self._settle(0)
+        for _ in range(self._record_count):
+            number = ledger.add()
+            self._in_flight.add(await producer.send(TOPIC, ledger.value(number)))
+            if number % SETTLE_RECORDS == 0:
+                await self._settle(window)
+                await self._pause(number)
+        await self._settle(0)
 
     async def wait_for(self, percent: int) -> None:
         """Wait until this share of the records is acknowledged."""

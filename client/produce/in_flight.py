@@ -74,6 +74,14 @@ class InFlight:
         self._entries = deque(sorted(self._entries, key=lambda each: not each.done()))
         self.count_answered()
 
+    def abandon(self) -> None:
+        """Stop waiting for the deliveries of `add`, so that the producer reports none of them."""
+        for each in self._entries:
+            if isinstance(each, Delivery):
+                each.cancel()
+        self._entries.clear()
+        self._count = 0
+
     async def settle(self, limit: int) -> None:
         """Wait until at most `limit` records are without a response, and count the others."""
         self.count_answered()
