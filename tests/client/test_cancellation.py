@@ -239,6 +239,7 @@ async def read(cut: Interruption, call: Any) -> None:
         "committed": lambda consumer: consumer.committed(NAME),
         "seek_to_beginning": lambda consumer: consumer.seek_to_beginning(),
         "seek_to_end": lambda consumer: consumer.seek_to_end(),
+        "seek_to_time": lambda consumer: consumer.seek_to_time(0),
         "beginning_offsets": lambda consumer: consumer.beginning_offsets([NAME]),
         "end_offsets": lambda consumer: consumer.end_offsets([NAME]),
         "offsets_for_times": lambda consumer: consumer.offsets_for_times({NAME: 0}),

@@ -23,7 +23,7 @@ def test_a_slow_cluster_keeps_working(seed):
     [
         pytest.param(28, id="a former leader doubles records, and sets consumers back"),
         pytest.param(72, id="a former coordinator ends a transaction"),
-        pytest.param(128, id="a former leader refuses the first batch of a transaction"),
+        pytest.param(310, id="a former leader refuses the first batch of a transaction"),
         pytest.param(174, id="a vote on a full disk stops groups"),
         pytest.param(92, id="a silent connection blocks a change of in-sync replicas"),
         pytest.param(86, id="a client keeps asking a node that is cut off"),

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from minikafka.broker.controller import topic_batch
 from minikafka.broker.requests.forwarding import FORWARD_TIMEOUT_S
 from minikafka.protocol.api import create_topics as api
 from minikafka.protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
@@ -142,7 +143,9 @@ def test_a_producer_gets_its_id_although_each_reservation_is_slow():
     ThreeNodes().run(test)
 
 
-def test_a_long_forwarded_request_does_not_keep_a_full_broker_from_handing_over():
+def test_a_long_forwarded_request_does_not_keep_a_full_broker_from_handing_over(monkeypatch):
+    monkeypatch.setattr(topic_batch, "MAX_BATCH_BYTES", 0)  # Each topic needs a flush.
+
     async def test(nodes: ThreeNodes) -> None:
         full, other = nodes.others(nodes.controller)
         await nodes.fill([full.config.node_id, other.config.node_id], min_insync_replicas="1")
