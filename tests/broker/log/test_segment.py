@@ -9,6 +9,7 @@ import pytest
 from minikafka.broker.log.files import DiskFull, File, Files
 from minikafka.broker.log.log import Log, LogOptions, OffsetOutOfRange
 from minikafka.broker.log.segment import MAX_CURSORS
+from minikafka.broker.log.transaction_indexes import forget_aborted
 from minikafka.broker.log.warm_segments import MAX_WARM_SEGMENTS
 
 from .appending import SMALL, append, bases
@@ -74,6 +75,26 @@ def test_few_closed_segments_stay_open(directory):
     assert len(list(log.headers(0))) == 80
     assert sum(segment.is_open for segment in log.segments[:-1]) == MAX_WARM_SEGMENTS
     assert held.read() == b"".join(batches[:4])
+
+
+def test_a_segment_that_becomes_active_again_is_not_closed_as_unread(directory):
+    log = Log.open(Files(), directory, SMALL)
+    for index in range(10):
+        append(log, 1000 + index)
+    log.truncate_to(6)
+    for _ in range(2):
+        log.warm.rest_unread()
+    assert [segment.is_open for segment in log.segments] == [False, True]
+
+
+def test_savepoints_that_go_with_the_aborted_transactions_are_due_again(directory):
+    log = Log.open(Files(), directory, LogOptions())
+    size_bytes = sum(len(append(log, 1000)) for _ in range(3))
+    log.add_savepoint()
+    assert (log.unsaved_batches, log.unsaved_bytes) == (0, 0)
+    forget_aborted(log)
+    assert not log.segments[-1].has_savepoints
+    assert (log.unsaved_batches, log.unsaved_bytes) == (3, size_bytes)
 
 
 def test_all_possible_reads_of_a_small_log(directory):

@@ -37,6 +37,7 @@ from minikafka.protocol.control import (
     WhoVotes,
 )
 from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, encode
+from minikafka.protocol.peer_release import PREVIOUS_RELEASE
 from minikafka.transport.connector import Connector
 
 from ...sim.loop import run_simulated
@@ -224,6 +225,19 @@ async def test_a_joining_node_asks_one_node_after_the_other_for_the_voters() -> 
         assert foreign is not None
         assert "another cluster, 'c'" in foreign
         assert "belong to 'd'" in foreign
+
+
+async def test_a_joining_node_that_skips_a_release_needs_an_upgraded_cluster() -> None:
+    async with linked(done) as (link, far):
+        config = QuorumConfig(4, join=(link._address,), last_release="0.9.0")
+        peers = Peers(config, lambda: "c", Random(1))
+        with pytest.raises(ControllerUnavailable, match=r"from 0\.9\.0 skips a release"):
+            await peers.find_voters(DEADLINE_MS)
+        assert peers.release_error is not None
+        far.voters = Voters(2, VOTERS.voters, release=PREVIOUS_RELEASE)
+        peers = Peers(config, lambda: "c", Random(1))
+        await peers.find_voters(DEADLINE_MS)
+        assert (sorted(peers.voters), peers.release_error) == ([1, 2], None)
 
 
 @pytest.mark.parametrize(
