@@ -542,8 +542,7 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
     async def seek_to_end(self, *partitions: Partition) -> None:
         """Continue after the last record of these partitions, or of all.
 
-        Before the first read in a group, "all" means the partitions of the first assignment that
-        have no committed offset. The consumer logs a warning for the others.
+        For "all" in a group, see `seek_to_beginning`.
         """
         await self._seek_to(LATEST, partitions)
 

@@ -516,7 +516,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
 
         An exception in the block aborts the transaction. So does a record that was not delivered;
         its error is raised at the end of the block. After a ProducerFenced that is not `retriable`,
-        this producer cannot continue. After most other errors, another transaction can begin.
+        this producer cannot continue.
 
         A producer has one transaction at a time, with the records of all tasks that share it.
         """

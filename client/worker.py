@@ -239,8 +239,7 @@ class Worker(Generic[Key, Value]):
         """Wait for `run` to end, then close everything.
 
         Handlers that still run are cancelled, killed with their process, or ignored in a thread.
-        After the end of `run`, this can take 17 s if a handler's clean-up and the cluster are slow,
-        and about a minute for a queue: see docs/worker-reference.md#stopping.
+        Each step has a time limit; see docs/worker-reference.md#stopping.
         If this call is cancelled, the worker finishes closing in the background, in a few seconds.
         """
         if self._closing is None or self._closing.done():

@@ -76,7 +76,6 @@ from .support.record_path import (
     fetch_path,
     job_path,
     produce_path,
-    repair_path,
     replicated_write_path,
 )
 from .support.state_diagrams import diagram
@@ -104,6 +103,7 @@ THE_PROGRAM_ABOVE = "the program above"
 THE_BOLD_VALUES = "the bold values"
 COMMAND_START = "$ minikafka "
 REFERENCE_START = "reference of "
+KAFKAS_DEFAULT = re.compile(r" \(Kafka: [^)]+\)")
 OPTION_READ = re.compile(r"(?:config|options|of_topic)(?:\(\w+\))?\.(\w+)")
 OPTION_READ_BY_PROPERTY = re.compile(r"self\.(\w+)")
 
@@ -134,11 +134,17 @@ def node_options() -> str:
     """The options of a node, except those that `inheriting_options` describes."""
     inherited = (node_options_of(TopicConfig) | node_options_of(GroupConfig)).values()
     rows = (
-        [f"`{name}`", option_text(rule.default), values(rule), rule.meaning + dynamic_mark(rule)]
+        [f"`{name}`", option_text(rule.default), values(rule), meaning(name, rule)]
         for name, rule in (effective_rules(BrokerConfig) | effective_rules(CoarseTimes)).items()
         if name not in inherited
     )
     return reference.table(["option", "default", "values", "meaning"], rows)
+
+
+def meaning(name: str, rule: OptionRule) -> str:
+    """What an option of a node does, without Kafka's default if `differences` has that."""
+    differs = any(name in each.options for each in DIFFERENCES)
+    return (KAFKAS_DEFAULT.sub("", rule.meaning) if differs else rule.meaning) + dynamic_mark(rule)
 
 
 def inheriting_options(config_class: type) -> str:
@@ -215,10 +221,17 @@ def differences() -> str:
 
 
 def command_table() -> str:
-    """The commands, each with the first line of its help."""
-    commands = commands_of(main.cli)
-    rows = ([f"`{name}`", each.get_short_help_str(limit=200)] for name, each in commands)
-    return reference.table(["command", "purpose"], rows)
+    """The commands in the sections of the help, each with its subcommands."""
+    context = click.Context(main.cli)
+
+    def listed(name: str) -> str:
+        command = main.cli.get_command(context, name)
+        if not isinstance(command, click.Group):
+            return f"`{name}`"
+        return f"`{name}` ({', '.join(f'`{each}`' for each in command.list_commands(context))})"
+
+    rows = ([title, ", ".join(map(listed, names))] for title, names in main.SECTIONS.items())
+    return reference.table(["purpose", "commands and their subcommands"], rows)
 
 
 def script_table() -> str:
@@ -228,18 +241,6 @@ def script_table() -> str:
         for theirs, ours in EQUIVALENTS.items()
     )
     return reference.table(["Kafka", "minikafka"], rows)
-
-
-def commands_of(parent: click.Group, prefix: str = "") -> Iterator[tuple[str, click.Command]]:
-    """The commands without subcommands, by their whole names."""
-    context = click.Context(parent)
-    for name in parent.list_commands(context):
-        command = parent.get_command(context, name)
-        assert command is not None
-        if isinstance(command, click.Group):
-            yield from commands_of(command, f"{prefix}{name} ")
-        else:
-            yield prefix + name, command
 
 
 def decisions() -> str:
@@ -252,7 +253,7 @@ def decisions() -> str:
 
 
 def source_tree() -> str:
-    """The packages, and those in broker and client, with their docstrings; higher layers first."""
+    """The packages, higher layers first; those of broker and client with their docstrings."""
     tool = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]
     tool |= tomllib.loads((ROOT / ".ci/imports.toml").read_text())["tool"]
     layers = [
@@ -268,9 +269,11 @@ def source_tree() -> str:
         }
         for package in dict.fromkeys(each for each in (*layers, *sorted(below)) if each in below):
             folder = f"{indent}{package.rpartition('.')[2]}/"
-            yield f"{folder:<19}{(import_module(package).__doc__ or '').splitlines()[0]}"
             if package.startswith(("minikafka.broker", "minikafka.client")):
+                yield f"{folder:<19}{(import_module(package).__doc__ or '').splitlines()[0]}"
                 yield from lines(package, f"{indent}  ")
+            else:
+                yield folder
 
     return "\n".join(["```text", *lines("minikafka", ""), "```"])
 
@@ -303,7 +306,6 @@ PRINTED: dict[str, Callable[[], str]] = {
     "the path of a fetched record": fetch_path,
     "the path of a replicated write": replicated_write_path,
     "the path of a failover": failover_path,
-    "the path of a repair": repair_path,
     "the path of a job": job_path,
     "the states of a group": lambda: diagram(group),
     "the states of a transaction": lambda: diagram(transaction),

@@ -122,8 +122,7 @@ class Outbox:
     ) -> str:
         """Flush a session, insert an event in its transaction, and return the event's id.
 
-        The record reaches its topic if and only if the transaction commits, at least once. Its
-        header `id` has the id, which is a UUID. Events with one key keep their order; see
+        The record reaches its topic if and only if the transaction commits, at least once; see
         docs/outbox.md#events.
 
         Raises TypeError unless key, value and the values of headers are bytes or None; ValueError

@@ -200,6 +200,7 @@ class Nemesis:
             self._is_lease_at_stake = False
 
     async def _starve(self, seconds: float) -> None:
+        """Let all nodes run only in short slices."""
         (slices,) = self._random.choices(SLICES, weights=(6, 1, 1))
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
@@ -283,6 +284,7 @@ class Nemesis:
         machine.set_flush_s(0.001)
 
     async def _hang_disk(self) -> None:
+        """Let a node finish no flush of records, or no flush at all, for some seconds."""
         if not self._is_a_disk_hanging:
             self._is_a_disk_hanging = True
             machine = self._victim("hung-disk")
@@ -366,6 +368,7 @@ class Nemesis:
         await self._start_again(machine)
 
     async def _jump_by_days(self) -> None:
+        """Set a node's clock days ahead or behind, while retention runs twice a second."""
         machine = self._wrong_day = await self._wait_for_spare_disk()
         self.fired["wrong-day"] += 1
         days = self._random.choice(WRONG_DAYS)

@@ -90,6 +90,7 @@ class Manual:
         self._in_reference = {owner for owner, _ in sections}
         self._described = {member for _, member in sections}
         self._fields = set(re.findall(r"^\| `(\w+)` \| `", text, re.MULTILINE))
+        self._fields |= set(re.findall(r"^(\w+): \S+(?: [|=] .+|, .+)?$", text, re.MULTILINE))
 
     def shows(self, name: str) -> bool:
         """Whether a page has this word. The manual may name a serializer only by its format."""

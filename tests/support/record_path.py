@@ -1,4 +1,4 @@
-"""Follows a record, a replicated write, a failover, a repair and a job, for the tour.
+"""Follows a record, a replicated write, a failover and a job, for the tour.
 
 Each path is a list of steps, which chooses how much detail a reader gets. A scenario runs the real
 code while `sys.setprofile` watches its calls, and fails unless the steps run in this order and in
@@ -25,7 +25,6 @@ from minikafka.tasks import Queue, QueueWorker
 from minikafka.tasks.sending import Sender
 
 from ..broker.in_process import batch_of, fetch_request, produce_request, serving
-from ..damage.repairs import FIRST_LOG, VALUE_BIT, read_keys
 from ..sim.process import PROCESS
 from ..sim.three_nodes import ThreeNodes
 
@@ -71,13 +70,6 @@ FAILOVER = [
     *steps("controller", "Raft.propose"),
     *steps("new leader", "ReplicaHost.apply", "Partition.lead"),
     *steps("producer", "Metadata.update", "Sender._send"),
-]
-REPAIR = [
-    *steps("leader", "Log.read", "Log.report", "ReplicaRepairs.repair", "mending.mend"),
-    *steps("leader", "Segment.find_holes", "Filling.next_batches"),
-    *steps("follower", "copies.read_batches"),
-    *steps("leader", "Filling._fits", "Rewriting.add", "Rewriting._verify", "cleaner.swap"),
-    *steps("leader", "Partition.repaired"),
 ]
 JOB = [
     *steps("application", "Job.create", "Sender.send", "Producer.send"),
@@ -183,20 +175,6 @@ async def _fail_over(cluster: ThreeNodes, recording: Recording) -> None:
     with recording.watching(hosts | {"producer": CLIENT_HOST}):
         cluster.machine(leader).kill()
         await cluster.producer.send_and_wait("orders", b"pears")
-
-
-def repair_path() -> str:
-    """Return the table for a leader that finds a flipped bit when a consumer reads."""
-    return _simulated(REPAIR, _repair)
-
-
-async def _repair(cluster: ThreeNodes, recording: Recording) -> None:
-    await cluster.fill([1, 2])
-    await cluster.checks(3)  # Otherwise the first background pass would find the damage.
-    cluster.machine(1).disk.flip_bit(FIRST_LOG, VALUE_BIT)
-    with recording.watching(_hosts(cluster, {"leader": 1, "follower": 2})):
-        await read_keys(cluster, 1)
-        await cluster.until(lambda: not cluster.replica(1).damage)
 
 
 def job_path() -> str:

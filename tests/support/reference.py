@@ -40,6 +40,8 @@ SHARED = (AdminClient, Consumer)
 """Other clients have some of their options, with the same defaults, and do not describe them."""
 INTERNAL = {"get_loop", "node_id", "of", "running"}
 """Members of public classes that only the library itself uses."""
+AS_INHERITED = {"AdminClient.close", "Replica.offsets", "Replica.segments"}
+"""Methods that the section of the base class describes."""
 DESCRIBED_BY_PAGE = {"Delivery"}
 """Classes whose methods are those of a standard class, which their page names."""
 USUAL_CONSTRUCTOR = (
@@ -73,7 +75,7 @@ def section(thing: Any) -> Iterator[str]:
         return
     yield f"### `{node.name}`"
     yield docstring(node)
-    yield field_table(thing)
+    yield field_list(thing)
     if node.name in DESCRIBED_BY_PAGE:
         return
     for method in methods(node):
@@ -108,8 +110,8 @@ def methods(node: ast.ClassDef) -> Iterator[Function]:
         if isinstance(each, Function) and (each.name == "__init__" or is_public(each.name)):
             text = docstring(each)
             is_setter = any(ast.unparse(mark).endswith(".setter") for mark in each.decorator_list)
-            is_internal = f"{node.name}.{each.name}" in INTERNAL
-            if text and not is_setter and not is_internal:
+            is_left_out = f"{node.name}.{each.name}" in INTERNAL | AS_INHERITED
+            if text and not is_setter and not is_left_out:
                 yield each
 
 
@@ -256,13 +258,28 @@ def fields(owner: type) -> Iterator[tuple[ast.AnnAssign, str, str]]:
             yield each, name, linked(text)
 
 
+def field_list(owner: type) -> str:
+    """The fields of a class as they are declared; a table if most of them need an explanation."""
+    found = list(fields(owner))
+    explained = [f"- `{name}`: {' '.join(text.split())}" for _, name, text in found if text]
+    has_factory = any(isinstance(each.value, ast.Call) for each, _, _ in found)
+    if has_factory or 2 * len(explained) > len(found):
+        return field_table(owner)
+    lines = "".join(
+        f"{name}: {annotation(each.annotation)}"
+        + (f" = {value(each.value, owner)}\n" if each.value else "\n")
+        for each, name, _ in found
+    )
+    return lines and "\n".join(["```py", f"{lines}```", "", *explained]).rstrip()
+
+
 def field_table(owner: type) -> str:
-    """The fields of a class."""
+    """The fields of a class, with their meanings."""
     rows = [
         [f"`{name}`", f"`{annotation(each.annotation)}`", field_default(each, owner), text]
         for each, name, text in fields(owner)
     ]
-    return table(["field", "type", "default", "meaning"], rows) if rows else ""
+    return table(["field", "type", "default", "meaning"], rows)
 
 
 def field_default(node: ast.AnnAssign, owner: type) -> str:
