@@ -14,6 +14,9 @@ All are subclasses of KafkaError, so that one `except` catches every error of th
 client. Their messages say what to do.
 """
 
+# DeserializationError narrows the type of `seek_to`.
+# pyright: reportIncompatibleVariableOverride=false, reportGeneralTypeIssues=false
+
 from typing import TYPE_CHECKING, Final
 
 from ..protocol.errors import ErrorCode, KafkaError, error_class, public
@@ -93,7 +96,8 @@ class DeserializationError(InvalidRecord):
 
     record: ConsumerRecord
     """The record, with its key and value as bytes."""
-    seek_to: tuple[tuple[str, int], int]  # pyright: ignore[reportIncompatibleVariableOverride, reportGeneralTypeIssues]
+    seek_to: tuple[tuple[str, int], int]
+    """The position behind that record; never None."""
 
 
 @public
