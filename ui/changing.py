@@ -141,7 +141,8 @@ class ClusterChanger:
         """Resend dead letters: all, or those with a `partition`, an `offset` or an `error`.
 
         With `dry_run`, only count them. The result also counts the letters that were skipped, by
-        reason. Its `ends`, as [[partition, offset], …], leave later letters out of another request.
+        reason. Its `topic_id` and its `ends`, as [[partition, offset], …], leave later letters out
+        of another request.
         """
         async with QueueAdmin(
             bootstrap_servers=await self._cluster.find_server(),
@@ -149,6 +150,9 @@ class ClusterChanger:
             client_id=CLIENT_ID,
             request_timeout_ms=REQUEST_TIMEOUT_MS,
         ) as admin:
+            [found] = await admin.describe_topics([topic])
+            if topic_id := _optional(body, "topic_id", str):
+                await require_same_topic(admin, topic, topic_id)
             letters = await admin.letters_of(topic)
         selection = {
             "partition": _optional(body, "partition", int),
@@ -171,6 +175,7 @@ class ClusterChanger:
             "without_original": max(len(topics) - result.resent - result.cancelled, 0),
             "topics": sorted(set(topics)),
             "ends": [*ends.items()],
+            "topic_id": found.id.hex(),
         }
 
     async def reset_offsets(self, group: str, body: Fields) -> Fields:

@@ -57,9 +57,7 @@ async def require_same_topic(admin: AdminClient, name: str, topic_id: str) -> No
     """Raise ValueError unless a topic still has this id, in hexadecimal; or KafkaError."""
     [topic] = await admin.describe_topics([name])
     if topic.id.hex() != topic_id:
-        raise ValueError(
-            f"topic {name!r} was deleted and created again, so nothing was deleted now"
-        )
+        raise ValueError(f"topic {name!r} was deleted and created again, so nothing was changed")
 
 
 def why_records_must_stay(name: str) -> str | None:

@@ -23,6 +23,9 @@ ARGUMENTS = (
     "--disable-sync",
 )
 PROJECTOR = {"width": 1280, "height": 720}
+BLOCK_STORAGE = """for (const name of ["localStorage", "sessionStorage"]) {
+    Object.defineProperty(window, name, { get() { throw new DOMException("", "SecurityError"); } });
+}"""
 SMALLEST_TEXT = """(root) => Math.min(...[...root.querySelectorAll("*")]
     .filter((each) => each.checkVisibility() && [...each.childNodes].some((e) => e.data?.trim()))
     .map((each) => parseFloat(getComputedStyle(each).fontSize)))"""

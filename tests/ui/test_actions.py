@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
+from urllib.parse import quote
 
 import msgpack
 import pytest
@@ -19,7 +20,7 @@ from minikafka.ui.guard import TOKEN_HEADER
 from ..support.dead_letters import new_shop
 from ..support.queue_admin import envelope
 from ..support.waiting import DEADLINE_MS
-from .browser import PROGRAM, Ui, browse, double_click
+from .browser import BLOCK_STORAGE, PROGRAM, Ui, browse, double_click
 
 pytestmark = [
     pytest.mark.slow,
@@ -325,6 +326,67 @@ def test_a_resend_leaves_out_the_letters_that_came_after_its_question(desk):
     assert shop.values() == [b"shown"]
 
 
+def test_a_resend_is_refused_if_its_topic_was_created_again_since_the_question(desk):
+    shop = new_shop(desk.broker.bootstrap_servers)
+    shop.fail([b"shown"])
+    desk.open(f"topics/{shop.dead}")
+    desk.press("Resend dead letters", "Continue")
+    expect(desk.dialog).to_contain_text("Resend 1 dead letter?")
+    desk.admin.delete_topics([shop.dead])
+    desk.admin.create_topics([NewTopic(shop.dead, 1, 1)])
+    shop.fail([b"other"])
+    with desk.page.expect_response("**/resend"):
+        desk.press("Resend")
+    assert shop.values() == []
+    expect(desk.dialog.get_by_role("alert")).to_contain_text("created again")
+
+
+def test_a_second_enter_does_not_send_a_form_again(desk):
+    page, held = desk.open(f"topics/{desk.topic()}"), []
+    page.route("**/messages", lambda route: held.append(route))
+    desk.press("Write a record")
+    desk.fill(key="alice")
+    with page.expect_request("**/messages"):
+        for _ in range(2):
+            page.keyboard.press("Enter")
+    with page.expect_response("**/icon.svg"):  # Earlier requests are held by then.
+        page.evaluate("void fetch('./static/icon.svg')")
+    assert len(held) == 1
+    held[0].continue_()
+    expect(desk.messages).to_contain_text("at offset 0")
+
+
+def test_a_repeated_error_is_shown_once_and_only_a_change_leaves_a_doubt(desk):
+    def refuse(route) -> None:
+        route.fulfill(status=503, json={"error": "timed out", "code": "NO_RESPONSE"})
+
+    page = desk.open(f"topics/{desk.topic(b'x')}")
+    alert = page.get_by_role("alert")
+    page.route("**/delete-records", refuse, times=2)
+    for _ in range(2):
+        desk.press("Empty topic")
+        expect(page.locator("button[aria-busy]")).to_have_count(0)
+    expect(alert).to_have_count(1)
+    expect(alert.locator(".state")).to_have_text(re.compile(r"its nodes are running\.$"))
+    desk.press("Empty topic")
+    expect(desk.dialog).to_be_visible()
+    page.route("**/delete-records", refuse)
+    desk.press("Delete")
+    expect(desk.dialog.get_by_role("alert")).to_contain_text("may or may not have been made")
+
+
+def test_a_name_with_html_stays_text_in_questions_results_and_errors(desk):
+    group = f"<img src=x>{desk.name}"
+    desk.admin.alter_group_offsets(group, {(desk.topic(b"x"), 0): 1})
+    page = desk.open(f"groups/{quote(group)}")
+    desk.press("Reset offsets", "Continue")
+    expect(desk.dialog).to_contain_text(group)
+    desk.press("Cancel", "Delete", "Delete")
+    expect(desk.messages).to_contain_text(group)
+    desk.ui.go(page, f"groups/{quote(group)}")
+    expect(page.locator(".notice")).to_contain_text(group)
+
+
 def test_a_dialog_closes_when_the_reader_goes_back(desk):
     first, second = desk.topic(), desk.topic(suffix="-b")
     page = desk.open(f"topics/{first}")
@@ -439,6 +501,15 @@ def test_every_page_says_near_its_top_why_it_is_read_only(desk):
         expect(page.locator("main > :first-child")).to_contain_text("its address had no token")
     page.goto(f"{desk.ui.url}-of-an-earlier-start")
     expect(page.locator("main > :first-child")).to_contain_text("each start of the web UI")
+
+
+def test_the_token_works_without_the_storage_of_the_browser(desk):
+    desk.page = page = desk.ui.browser.new_page()
+    page.add_init_script(BLOCK_STORAGE)
+    page.goto(desk.ui.url)
+    desk.ui.go(page, f"topics/{desk.topic()}")
+    desk.press("Write a record", "Write")
+    expect(desk.messages).to_contain_text("at offset 0")
 
 
 def test_errors_are_korean_and_their_english_details_are_folded(desk):

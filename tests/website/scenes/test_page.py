@@ -15,7 +15,7 @@ from minikafka.tutorials.checker.files import naive, solved
 from ...support.checkout import ROOT
 from ...support.waiting import DEADLINE_MS
 from ...tutorials.checker.answers import mistaken
-from ...ui.browser import PROGRAM
+from ...ui.browser import BLOCK_STORAGE, PROGRAM
 from ...ui.flow_story import follow_story
 from .visit import PHONE, Site, button, visit
 
@@ -49,9 +49,6 @@ Worker.prototype.terminate = function () {
     queueMicrotask(() => this.dispatchEvent(new ErrorEvent("error", { message: "NoGilError" })));
 };"""
 """Python that is ended in its sleep does this only sometimes."""
-BLOCK_STORAGE = """for (const name of ["localStorage", "sessionStorage"]) {
-    Object.defineProperty(window, name, { get() { throw new DOMException("", "SecurityError"); } });
-}"""
 
 expect.set_options(timeout=DEADLINE_MS)
 

@@ -44,7 +44,8 @@ export class Resender {
       notes: skipped(plan),
       action: t("resend"),
       submit: async () => {
-        const result = await send("POST", this.#path, { ...selection, ends: plan.ends }).finally(this.#onResent);
+        const shown = { ...selection, topic_id: plan.topic_id, ends: plan.ends };
+        const result = await send("POST", this.#path, shown).finally(this.#onResent);
         if (!result.resent) return { warnings: [[t("nothingResent"), ...skipped(result)].join(" ")] };
         return { done: t("resendResult", result.resent), warnings: skipped(result) };
       },

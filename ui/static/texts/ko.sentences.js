@@ -229,8 +229,8 @@ export default {
   // Refusals of the web UI
   "reading needs the token: open the URL that the command printed": "읽으려면 토큰이 필요합니다. 명령이 마지막으로 출력한 URL 전체를 여세요",
   "topic '{}' has no partition {}": "{1} 토픽에는 파티션 {2}이/가 없습니다",
-  "topic '{}' was deleted and created again, so nothing was deleted now":
-    "{1} 토픽이 그사이에 삭제되었다가 다시 만들어졌습니다. 그래서 아무것도 삭제하지 않았습니다",
+  "topic '{}' was deleted and created again, so nothing was changed":
+    "{1} 토픽이 그사이에 삭제되었다가 다시 만들어졌습니다. 그래서 아무것도 변경하지 않았습니다",
   "the offsets of group '{}' have changed in the meantime, so none was reset":
     "{1} 그룹의 오프셋이 그사이에 바뀌었습니다. 그래서 아무것도 재설정하지 않았습니다",
   "found no offsets of group '{}' to reset: to set new ones, run `minikafka group reset-offsets` with --topic":
