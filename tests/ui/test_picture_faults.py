@@ -209,7 +209,7 @@ def test_five_nodes_fit_a_projector_and_internal_warnings_are_folded():
         expect(page.locator("[data-reads]")).to_have_count(1)
         figure = page.locator("figure")
         for _ in ("en", "ko"):
-            box = figure.locator(".pan").bounding_box()
+            box = figure.bounding_box()
             assert box["y"] + box["height"] <= PROJECTOR["height"]
             assert page.locator(".pan").evaluate("(each) => each.scrollWidth <= each.clientWidth")
             assert figure.evaluate(SMALLEST_TEXT) >= 14
