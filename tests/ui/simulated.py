@@ -67,6 +67,8 @@ class SmallTopicServer(Server):
     async def _read(self, path: list[str], query: dict[str, str]) -> Any:
         if path == ["topics"]:
             return await self._topic_reader.list_topics()
+        if path == ["groups"]:
+            return await self._group_reader.list_groups()
         return await super()._read(path, query)
 
 

@@ -57,6 +57,7 @@ def test_long_content_is_cut():
 def test_the_filter_ignores_case():
     assert contains("Größe".encode(), "größe")
     assert contains(b"\xffAbc", "abc")
+    assert contains(b'{"Unit":"KG"}', '"unit": "kg"')
     assert not contains(None, "")
 
 

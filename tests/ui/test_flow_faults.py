@@ -64,6 +64,7 @@ def test_each_partition_names_its_leader_but_never_a_dead_one(flow):
 def test_a_lost_majority_is_named_and_the_clean_up_waits_for_it(flow):
     flow.request("POST", "/api/flow/rate", {"rate": 0})
     says(flow, "quiet")
+    assert len(flow.request("GET", "/api/groups")) == 1
     for node in (1, 2):
         flow.click(f"Kill: Node {node}")
     says(flow, "noMajority")
@@ -77,6 +78,7 @@ def test_a_lost_majority_is_named_and_the_clean_up_waits_for_it(flow):
         flow.click(f"Start: Node {node}")
     says(flow, "intro")
     flow.until(lambda: all(each["is_internal"] for each in flow.request("GET", "/api/topics")))
+    flow.until(lambda: flow.request("GET", "/api/groups") == [])
     assert flow.page.get_by_role("alert").count() == 0
 
 

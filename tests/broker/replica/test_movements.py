@@ -5,7 +5,7 @@ from pathlib import Path
 
 from minikafka.broker.metadata.image import PartitionImage
 from minikafka.broker.replica.manager import ReplicaManager
-from minikafka.broker.replica.movements import MAX_PER_S, WATCH_S, WatchedPartitions
+from minikafka.broker.replica.movements import MAX_EPOCHS, MAX_PER_S, WATCH_S, WatchedPartitions
 from minikafka.broker.replica.partition import Partition
 from minikafka.protocol.control import FollowerOffset, Movements, WatchPartition
 
@@ -103,6 +103,17 @@ def test_many_movements_are_combined(tmp_path: Path) -> None:
         assert (last.log_end_offset, last.is_sampled) == (2 * MAX_PER_S, True)
         watched.write()
         assert not watched.read().movements[-1].is_sampled
+
+    run_stepped(test)
+
+
+def test_only_the_newest_epochs_are_reported(tmp_path: Path) -> None:
+    async def test(loop: SteppedLoop) -> None:
+        watched = Watched(tmp_path, loop)
+        epochs = [(each, each) for each in range(1, MAX_EPOCHS + 2)]
+        for each in epochs:
+            watched.partition.epochs.assign(*each)
+        assert watched.read().epochs == tuple(epochs[1:])
 
     run_stepped(test)
 

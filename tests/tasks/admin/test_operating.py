@@ -90,6 +90,21 @@ async def test_only_the_named_retry_or_dead_job_runs(mail, admin):
     assert await mail.jobs() == {"ann": "retrying", "bob": "done", "eve": "done", "joe": "dead"}
 
 
+async def test_a_dead_job_that_is_purged_during_its_retry_is_refused(mail, admin, monkeypatch):
+    async def search_and_purge(*arguments) -> None:
+        await search(*arguments)
+        await admin.purge((await admin.plan_purge(state, ["dead"])).deletions)
+
+    mail.errors, search = {"ann": Reject()}, admin.search
+    async with working(mail.queue):
+        ann = await mail.task.aenqueue("ann")
+        state = await mail.state(waiting=0, dead=1)
+    monkeypatch.setattr(admin, "search", search_and_purge)
+    with pytest.raises(ValueError, match=f"{ann.id}' cannot be retried"):
+        await operating.retry(admin, state, ann.id)
+    await mail.state(waiting=0, dead=0)
+
+
 @pytest.mark.parametrize("error", [OSError(), Reject()], ids=["retry", "letter"])
 async def test_a_job_that_fails_after_its_cancellation_ends_as_cancelled(mail, admin, error):
     hook_calls = []
