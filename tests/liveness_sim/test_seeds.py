@@ -26,6 +26,7 @@ def test_a_slow_cluster_keeps_working(seed):
         pytest.param(310, id="a former leader refuses the first batch of a transaction"),
         pytest.param(174, id="a vote on a full disk stops groups"),
         pytest.param(92, id="a silent connection blocks a change of in-sync replicas"),
+        pytest.param(336, id="the checks lose sight of a node that has moved"),
         pytest.param(86, id="a client keeps asking a node that is cut off"),
     ],
 )

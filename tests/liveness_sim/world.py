@@ -60,7 +60,6 @@ class LivenessWorld(NetworkWorld):
         """The largest share of its bound that each operation has used during the slowness."""
         self.watch, self.leases = Watch(self.machines), Leases(self.machines)
         self.loop.after_turn = self._check_invariants
-        self._by_host = {each.host: each for each in self.machines}
         self._is_slow = False
         self._starving: list[asyncio.Task[None]] = []
         self._clients: Clients
@@ -266,9 +265,8 @@ class LivenessWorld(NetworkWorld):
             await asyncio.sleep(self.check_every_s)
 
     def _check_invariants(self, processes: list[Process]) -> None:
-        for process in processes:
-            machine = self._by_host.get(process.host)
-            if machine is not None and machine.process is process:
+        for machine in self.machines:  # Not by host: a node may have moved.
+            if machine.process in processes:
                 self.watch.check(machine)
                 self.leases.check(machine, self.watch.newest_image())
 
