@@ -18,11 +18,6 @@ BROKER_PROCESSES = {"broker", "shared_broker"}
 """The fixtures with brokers that do not stand still together with the client."""
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    """Declare the marker of tests that start such brokers themselves."""
-    config.addinivalue_line("markers", "broker_process: the test starts a broker process itself")
-
-
 def pytest_asyncio_loop_factories(
     item: pytest.Function,
 ) -> Mapping[str, Callable[[], asyncio.AbstractEventLoop]]:

@@ -64,7 +64,7 @@ def check_node(directory: str) -> None:
                 run(f"produce orders --compression {codec} -b {clients}", codec * 100)
             values = run(f"consume orders --exit-at-end -b {clients}").split()
             assert values == [codec * 100 for codec in CODECS], values
-            words = {"COMP_WORDS": "minikafka topic describe or", "COMP_CWORD": "3"}
+            words = {"COMP_LINE": "minikafka topic describe or", "COMP_END": "or"}
             completion = {"_MINIKAFKA_COMPLETE": "bash_complete", "MINIKAFKA_BOOTSTRAP": clients}
             # Completion gives up after two seconds, which a busy machine may need.
             assert any("orders" in run("", **words, **completion) for _ in range(5))

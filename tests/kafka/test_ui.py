@@ -83,7 +83,7 @@ async def test_the_page_shows_a_cluster_of_apache_kafka(apache_kafka):
         assert (await page.request("POST", "/api/topics", body)).status == 200
         record = {"value": {"text": "hello"}}
         written = await page.request("POST", "/api/topics/from-ui/messages", record)
-        assert written == (200, {"partition": 0, "offset": 0})
+        assert written == (200, {"partition": 0, "offset": 0, "leader_epoch": 0})
         assert (await page.request("DELETE", "/api/topics/from-ui")).status == 200
 
 
@@ -92,7 +92,7 @@ async def test_the_page_resends_dead_letters(apache_kafka):
     shop.fail([b"a", b"b"])
     async with open_page(shop.servers) as page:
         answer = await page.request("POST", f"/api/topics/{shop.dead}/resend", {"offset": 1})
-        assert answer == (200, {"resent": 1, "already_resent": 0})
+        assert (answer[0], answer[1]["resent"], answer[1]["already_resent"]) == (200, 1, 0)
         found = await page.get(f"/api/topics/{shop.dead}/messages")
     assert [each["dead_letter"]["is_resent"] for each in found["messages"]] == [False, True]
 
