@@ -312,7 +312,8 @@ async def producer(shared_broker: Broker) -> AsyncIterator[Producer]:
     ],
 )
 async def test_a_wrong_type_is_a_type_error_with_the_topic(producer, record):
-    with pytest.raises(TypeError, match=r"bad.*bytes or None.*key_serializer"):
+    cause = "must be pairs" if "headers" in record else "bytes or None.*key_serializer"
+    with pytest.raises(TypeError, match=f"bad.*{cause}"):
         await producer.send("bad", **record)
     assert (await producer.send_and_wait("bad", b"right")).topic == "bad"
 
