@@ -42,7 +42,7 @@ def import_handler(name: str) -> Handler | Queue | OutboxService[Any]:
         raise click.UsageError(f"module {module_name} ({where}) has no {path!r}") from error
     if isinstance(found, Task):
         raise click.UsageError(f"{name} is a task: name the variable of its {found.queue!r}")
-    service: Any = inspect.getattr_static(found, "service", None)
+    service: Any = inspect.getattr_static(found, "_service", None)
     if type(cast("object", service)) is OutboxService:  # To name `Outbox` would need SQLAlchemy.
         return service
     return found if isinstance(found, Queue) else _checked(name, found)
