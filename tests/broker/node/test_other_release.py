@@ -64,7 +64,9 @@ async def test_transactions_are_read_from_the_log_once(data_dir, release):
     await check_nothing_is_rebuilt(data_dir)
 
 
-@pytest.mark.parametrize("release", ["0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0"])
+@pytest.mark.parametrize(
+    "release", ["0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0"]
+)
 async def test_an_upgrade_from_a_release_with_the_same_files_rebuilds_nothing(data_dir, release):
     run = json.loads((data_dir / LAST_RUN).read_text())
     (data_dir / LAST_RUN).write_text(json.dumps(run | {"release": release}))
