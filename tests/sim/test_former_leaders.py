@@ -304,15 +304,21 @@ def test_only_the_coordinator_returns_the_offsets_of_named_partitions(version):
     FormerLeader().run(test)
 
 
-def test_a_silent_follower_delays_stable_offsets_only_until_it_leaves_the_isr():
+@pytest.mark.parametrize("end", [Machine.kill, Machine.lose_power])
+def test_a_coordinator_that_loses_a_follower_does_not_send_consumers_away(end):
+    """After NOT_COORDINATOR, librdkafka never asks for the offsets again, and reads nothing."""
+
     async def test(nodes: FormerLeader) -> None:
         await nodes.create()
         group_id = await nodes.key_of_old(find_coordinator.GROUP)
-        nodes.new.lose_power()
+        end(nodes.new)
         assert await fetch_offsets(nodes, group_id, require_stable=False) == ErrorCode.NONE
+        codes = set()
         async with asyncio.timeout(8):  # Simulated time: a session, and a heartbeat.
-            while await fetch_offsets(nodes, group_id):
+            while code := await fetch_offsets(nodes, group_id):
+                codes.add(code)
                 await asyncio.sleep(0.1)
+        assert codes == {ErrorCode.COORDINATOR_LOAD_IN_PROGRESS}
 
     FormerLeader().run(test)
 
