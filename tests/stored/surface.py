@@ -22,7 +22,7 @@ import re
 import sys
 from collections.abc import Callable, Iterator
 from importlib import import_module
-from importlib.util import find_spec
+from importlib.machinery import PathFinder
 from pathlib import Path
 from pkgutil import resolve_name
 from types import ModuleType
@@ -34,6 +34,7 @@ from click.testing import CliRunner
 from django.conf import settings
 from django.core.management import BaseCommand, get_commands, load_command_class
 
+import minikafka
 from minikafka import KafkaError
 from minikafka.cli import main as command_line
 
@@ -128,10 +129,15 @@ def facts_by_name(surface: str) -> dict[str, list[str]]:
     return {name: facts.split("; ") for name, facts in lines}
 
 
+def _exists(module: str) -> bool:
+    """Whether the release has a module; an editable install would supply a newer one."""
+    return module == "minikafka" or PathFinder.find_spec(module, minikafka.__path__) is not None
+
+
 def _exported(manual: Manual) -> Iterator[Line]:
     values = {
         (module, name): resolve_name(f"{module}:{name}")
-        for module in filter(find_spec, MODULES)  # The release may be older than this program.
+        for module in filter(_exists, MODULES)
         for name in _names(import_module(module))
     }
     public = {each for each in values.values() if inspect.isclass(each)}
