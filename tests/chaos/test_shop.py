@@ -1,6 +1,7 @@
 """The shop of tutorials/demos takes orders while each of its processes gets SIGKILL."""
 
 import itertools
+import json
 import re
 import threading
 from collections import Counter
@@ -111,7 +112,8 @@ def test_the_commands_of_the_guide_run_its_service(tmp_path: Path, broker: Broke
         app = Programs(stack, tmp_path, log, MINIKAFKA_BOOTSTRAP=broker.bootstrap_servers)
         assert app.start(create).wait(DEADLINE_S) == 0
         _, worker = app.start(web), app.start(work)
-        assert app.client.post(re.search(r":8000(\S+)'", GUIDE)[1]).status_code == 201
+        path, body = re.search(r":8000(\S+) .* -d '(.*)'", GUIDE).groups()
+        assert app.client.post(path, json=json.loads(body)).status_code == 201
         app.until(lambda: "Welcome, ada@example.com" in log.read_text())
         worker.terminate()
         assert worker.wait(DEADLINE_S) == 0
