@@ -9,8 +9,8 @@ import json
 import os
 import warnings
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator
-from contextlib import closing, suppress
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing, contextmanager, suppress
 from itertools import islice
 from multiprocessing.connection import Connection
 from typing import Any, Final, NamedTuple
@@ -167,7 +167,7 @@ def run(pipe: Connection, program: Program, job: Job) -> Figures:
 
 def read(library: Library, records: int) -> Figures:
     """Read records with a deserializer, in a `for` loop."""
-    with closing(library.new_consumer(FROM_JSON)) as consumer, Meter([os.getpid()]) as meter:
+    with _consuming(library) as consumer, Meter([os.getpid()]) as meter:
         for _ in islice(library.read(consumer), records):
             pass
     return _cpu(meter, records)
@@ -186,7 +186,7 @@ def transform(library: Library, records: int) -> Figures:
     """Read records with a deserializer, change them, and send them with a serializer."""
     with (
         _producing(library, TO_JSON),
-        closing(library.new_consumer(FROM_JSON)) as consumer,
+        _consuming(library) as consumer,
         Meter([os.getpid()]) as meter,
     ):
         for key, order in islice(library.read(consumer), records):
@@ -229,6 +229,14 @@ def _producing(library: Library, serializer: Convert) -> closing[Any]:
     library.open_producer(serializer)
     library.wait(library.send(key_of(0), order_of(0) if serializer else b""))
     return closing(library.producer)
+
+
+@contextmanager
+def _consuming(library: Library) -> Generator[Any]:
+    """Open the library's consumer for a `with` block, and commit at its end."""
+    with closing(library.new_consumer(FROM_JSON)) as consumer:
+        yield consumer
+        consumer.commit()
 
 
 def _cpu(meter: Meter, records: int) -> Figures:
