@@ -138,7 +138,9 @@ def start_firefox(profile: Path) -> Iterator[Firefox]:
         session = ClientSession()
         stack.callback(lambda: runner.run(session.close()))
         port = json.loads(address.read_text())["ws_port"]
-        return await session.ws_connect(f"ws://127.0.0.1:{port}/session")
+        socket = await session.ws_connect(f"ws://127.0.0.1:{port}/session")
+        stack.callback(lambda: runner.run(socket.close()))
+        return socket
 
     with subprocess.Popen(command) as process, asyncio.Runner() as runner, ExitStack() as stack:
         stack.callback(process.terminate)

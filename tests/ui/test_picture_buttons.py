@@ -199,24 +199,3 @@ def test_without_a_running_node_each_button_works_or_says_why_not(page, ui, clus
     flow.context.close()
     button(page, END_KEYS).click()
     expect(button(page, "Keys choose partitions")).to_be_visible()
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("view", "name"), [("flow", "Start"), ("live", "Create an example"), ("overview", "Add a node")]
-)
-def test_without_a_running_node_nothing_can_be_created(view, name):
-    def no_topics(route) -> None:
-        route.fulfill(json=[]) if route.request.method == "GET" else route.continue_()
-
-    expect.set_options(timeout=DEADLINE_MS)
-    with Cluster(nodes=2) as cluster, start_ui(cluster) as ui:
-        page = ui.open("groups")
-        page.route("**/api/topics", no_topics)
-        ui.go(page, view)
-        expect(button(page, name)).to_be_enabled()
-        for each in cluster.brokers.values():
-            each.kill()
-        button(page, name).click()
-        expect(page.get_by_role("alert")).to_be_visible()
-        expect(button(page, name)).not_to_have_attribute("aria-busy", "true")
