@@ -14,6 +14,7 @@ from minikafka.broker.coordinator import shard
 from minikafka.broker.coordinator.errors import for_client
 from minikafka.broker.log.files import StorageError
 from minikafka.broker.replica.partition import Partition
+from minikafka.broker.runtime.patience import Patience
 from minikafka.protocol.api import ApiKey
 from minikafka.protocol.codec import schema_of
 from minikafka.protocol.errors import ErrorCode
@@ -189,7 +190,7 @@ def bring_about(
             monkeypatch.setattr(Partition, "refuse_few", lambda *_, **__: too_few)
         case "slow":
             monkeypatch.setattr(Partition, "acks_outcome", lambda *_: None)
-            monkeypatch.setattr(shard, "WRITE_TIMEOUT_MS", 1)
+            monkeypatch.setattr(Patience, "limit_ms", lambda *_: 1)
     if condition in ("loading", "moved", "unreadable"):
         for topic, coordinator in parts_of(node.node).coordinators.by_topic.items():
             coordinator.start().resign_partition(0)

@@ -6,6 +6,7 @@ import pytest
 
 from minikafka.broker.coordinator.registry import SHARE_STATE_TOPIC
 from minikafka.broker.node.node import Node
+from minikafka.broker.runtime.patience import Patience
 from minikafka.broker.share import persister
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import SharePartitionKey, ShareState, ShareSummary, StateBatch
@@ -121,7 +122,7 @@ async def test_a_write_is_confirmed_only_when_it_is_replicated(
         await write_state(states, key)
         register(node, OTHER)
         change(node, SHARE_STATE_TOPIC, replicas=[1, OTHER], isr=[1, OTHER])
-        monkeypatch.setattr("minikafka.broker.coordinator.shard.WRITE_TIMEOUT_MS", 1)
+        monkeypatch.setattr(Patience, "limit_ms", lambda *_: 1)
         monkeypatch.setattr(persister, "TIMEOUT_MS", 0)
         assert await states.write(key, 4, 7, 60, []) is ErrorCode.COORDINATOR_NOT_AVAILABLE
         assert (await states.summarize(key)).start_offset == 10
