@@ -75,13 +75,17 @@ class FormerLeader(ThreeNodes):
 
     async def key_of_old(self, key_type: int) -> str:
         """Return a group or transactional id that the old leader coordinates."""
+        return (await self.keys_of_old(key_type))[0]
+
+    async def keys_of_old(self, key_type: int) -> list[str]:
+        """Return several such ids."""
         request = find_coordinator.FindCoordinatorRequest(
             key_type=key_type, coordinator_keys=[*"abcdefghijkl"]
         )
         await self.ask(request, find_coordinator.FindCoordinatorResponse)
         await self.checks()
         found = (await self.ask(request, find_coordinator.FindCoordinatorResponse)).coordinators
-        return next(each.key for each in found if each.node_id == self.old.config.node_id)
+        return [each.key for each in found if each.node_id == self.old.config.node_id]
 
     async def before_and_after(self, ask) -> tuple[ErrorCode, ErrorCode]:
         """Return the old leader's error code while it leads, and when it has a successor."""
@@ -319,6 +323,25 @@ def test_a_coordinator_that_loses_a_follower_does_not_send_consumers_away(end):
                 codes.add(code)
                 await asyncio.sleep(0.1)
         assert codes == {ErrorCode.COORDINATOR_LOAD_IN_PROGRESS}
+
+    FormerLeader().run(test)
+
+
+def test_all_groups_of_a_request_are_confirmed_if_one_names_partitions():
+    async def test(nodes: FormerLeader) -> None:
+        api = offset_fetch
+        await nodes.create()
+        first, second, *_ = await nodes.keys_of_old(find_coordinator.GROUP)
+        topics = [api.OffsetFetchRequestTopics(name="orders", partition_indexes=[0])]
+        groups = [
+            api.OffsetFetchRequestGroup(group_id=first, topics=None),
+            api.OffsetFetchRequestGroup(group_id=second, topics=topics),
+        ]
+        nodes.new.kill()
+        request = api.OffsetFetchRequest(groups=groups)
+        response = await nodes.ask(request, api.OffsetFetchResponse, 8)
+        codes = [each.error_code for each in response.groups]
+        assert codes == [ErrorCode.COORDINATOR_LOAD_IN_PROGRESS] * 2
 
     FormerLeader().run(test)
 
