@@ -5,7 +5,7 @@
 seconds of all at once must do. All the while a good client writes and reads twenty times a second.
 The node must live, keep below 256 MiB, answer the good client in less than a second (p99, of the
 long run alone: a test asserts no time), lose none of its records, and give the memory back: a tenth
-more than at the start and 32 MiB are allowed. MINIKAFKA_HOSTILE_KINDS names the attacks to make.
+more than at the start and 48 MiB are allowed. MINIKAFKA_HOSTILE_KINDS names the attacks to make.
 
 Other work on the machine can delay the good client too. So a row above the limit for the p99 is
 repeated once, and only the repetition must keep that limit. A control without an attack comes
@@ -54,7 +54,10 @@ MIXED = [kind for kind in ATTACKS if kind != "connections"]
 """Too many connections would keep all the others out."""
 P99_LIMIT_S = 1.0
 ALLOWED_GROWTH = 0.1
-ALLOWED_GROWTH_BYTES = 32 << 20
+ALLOWED_GROWTH_BYTES = 48 << 20
+"""The states of 10,000 producers and the recent events stay, and take 8 MiB. After 10,000
+connections, Python also keeps up to 35 MiB of free blocks for itself: it returns an arena of a
+megabyte only when no object is left in it."""
 GRACE_S = 300.0
 COLUMNS = "attack connections requests refused closed p50_ms p99_ms worst_ms peak_MiB after_MiB"
 
