@@ -536,6 +536,30 @@ def test_own_records_travel_together_but_not_past_a_failure(scripts):
     assert steps == [*together, ["stop", None]]
 
 
+@pytest.mark.parametrize("shown", range(1, 6))
+def test_a_state_that_arrives_between_the_steps_of_a_record_leaves_none_out(scripts, shown):
+    steps = scripts.evaluate(
+        """async (shown) => {
+            const { Player } = await import("/static/live/player.js");
+            const player = new Player();
+            const add = (end) => player.add({
+                leader: 1, epoch: 1, replicas: [1, 2], isr: [1, 2], down: [], links: [],
+                ends: { 1: end, 2: end }, flushed: end, watermark: end,
+            });
+            add(3);
+            add(4);
+            const steps = [];
+            for (player.combineRecords(4); player.forward(); player.combineRecords(4)) {
+                const { kind, values } = player.current;
+                if (steps.push([kind, values.from, values.to]) === shown) add(4);
+            }
+            return steps;
+        }""",
+        shown,
+    )
+    assert steps == [[kind, 3, 4] for kind in ("append", "flush", "replicate", "commit", "deliver")]
+
+
 def test_the_live_picture_explains_a_failover(ui):
     page = ui.open("live/payments/0", viewport=LAPTOP)
     page.get_by_label("Speed").select_option("Fast")

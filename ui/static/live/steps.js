@@ -149,11 +149,10 @@ function commitSteps(steps, { isr, watermark, start }) {
     steps.add("join", { node }, { isr: [...steps.state.isr, node].sort((a, b) => a - b) });
   }
   // A new leader learns the high watermark a little later: meanwhile, it does not fall.
-  if (watermark > before.watermark) {
-    const range = { from: before.watermark, to: watermark };
-    steps.add("commit", { ...range, isr }, { watermark });
-    steps.add("deliver", { ...range, isEarly: hasEarly(before, range) }, { delivered: watermark });
-  }
+  if (watermark > before.watermark) steps.add("commit", { from: before.watermark, to: watermark, isr }, { watermark });
+  // The player may derive its steps again from the step "commit", whose records are not delivered yet.
+  const range = { from: before.delivered, to: steps.state.watermark };
+  if (range.to > range.from) steps.add("deliver", { ...range, isEarly: hasEarly(before, range) }, { delivered: range.to });
   if (start > before.start) steps.add("delete", { from: before.start, to: start }, { start });
 }
 
