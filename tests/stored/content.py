@@ -9,6 +9,8 @@ from contextlib import closing
 from importlib import import_module
 from typing import Any
 
+from minikafka.sync import AdminClient
+
 from ..support.waiting import DEADLINE_S
 
 # The types that it comes with leave most things unknown.
@@ -41,7 +43,7 @@ def read_content(bootstrap: str, groups: list[str]) -> dict[str, Any]:
             str(broker): _options_set(client, admin.ResourceType.BROKER, str(broker))
             for broker in sorted(seen.brokers)
         },
-        "groups": {group: _committed(client, group) for group in groups},
+        "groups": {group: _committed(bootstrap, group) for group in groups},
     }
 
 
@@ -92,11 +94,18 @@ def _options_set(client: Any, kind: Any, name: str) -> dict[str, list[str]]:
     }
 
 
-def _committed(client: Any, group: str) -> dict[str, list[Any]]:
-    """Offset and metadata for each partition."""
-    asked = [confluent.ConsumerGroupTopicPartitions(group)]
-    found = client.list_consumer_group_offsets(asked)[group].result().topic_partitions
-    return {f"{each.topic} {each.partition}": [each.offset, each.metadata or ""] for each in found}
+def _committed(bootstrap: str, group: str) -> dict[str, list[Any]]:
+    """Offset and metadata for each partition.
+
+    confluent-kafka ends the metadata that it commits with a null byte, and reads past the end of
+    metadata that has none. So our client reads them.
+    """
+    with AdminClient(bootstrap_servers=bootstrap) as client:
+        found = client.list_group_offsets(group)
+    return {
+        f"{topic} {partition}": [each.offset, each.metadata.removesuffix("\0")]
+        for (topic, partition), each in found.items()
+    }
 
 
 def _digest(messages: Iterator[Any]) -> dict[str, Any]:
