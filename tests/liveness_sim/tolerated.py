@@ -29,6 +29,9 @@ def limits(pause_s: float) -> dict[str, float]:
 
 
 SHORT, CRASH, SILENCE = limits(2), limits(3), limits(10)
+LOST_MAJORITY = limits(12)
+"""A second fault beside a cut-off node can cost the controller its majority. It resigns after 2 s,
+the election takes up to 2 s more, and only then does the session of 6 s begin."""
 DISTANCE = limits(10)
 """Each lost segment waits for its timeout here, whereas TCP often sends it again earlier."""
 ROOM = limits(5)
@@ -71,7 +74,8 @@ async def move_while_idle(world: NetworkWorld, victim: Machine) -> None:
 async def cut_off_node(
     world: NetworkWorld, victim: Machine, then: SecondFault | None = None
 ) -> None:
-    async with cut_off(world, victim, _name("cut-off node", then)):
+    limits_s = SILENCE if then is None else LOST_MAJORITY
+    async with cut_off(world, victim, _name("cut-off node", then), limits_s):
         if then is not None:
             if world.random.random() < 0.7:
                 await until_replaced(world, victim)
@@ -82,10 +86,12 @@ async def cut_off_node(
 
 
 @asynccontextmanager
-async def cut_off(world: NetworkWorld, victim: Machine, name: str) -> AsyncIterator[None]:
+async def cut_off(
+    world: NetworkWorld, victim: Machine, name: str, limits_s: dict[str, float] = SILENCE
+) -> AsyncIterator[None]:
     """Cut a node off from its peers, but not from its clients, during a block and beyond it."""
     traffic = world.traffic
-    async with world.within(name, SILENCE), traffic.producer_of(world.partitions_led_by(victim)):
+    async with world.within(name, limits_s), traffic.producer_of(world.partitions_led_by(victim)):
         await asyncio.sleep(0.5)
         world.change(world.node_links(victim), is_cut=True)
         lasting = world.spawn(asyncio.sleep(GONE_S))
