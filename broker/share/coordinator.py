@@ -4,13 +4,14 @@
     leader of the partition    read, write
 
 A change takes effect when its record is replicated. Until then, other changes of the same share
-partition get COORDINATOR_LOAD_IN_PROGRESS and are repeated. That is rare, because a leader waits
-for each of its writes.
+partition wait. Usually that is the retry of a slow change. After a quick refusal, its sender would
+take this node for fast again, and give up too early each time (see `peers/brokers.py`).
 
 Reads and writes append a record even if they change nothing. So a coordinator that has been
 replaced neither returns an old state nor confirms a former leader.
 """
 
+import asyncio
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TypeAlias
@@ -41,7 +42,8 @@ class ShareShard(CompactedShard):
     def __init__(self, partition: Partition, parts: NodeParts) -> None:
         super().__init__(partition, parts.replicas, parts.clock, parts.loop)
         self.states: dict[SharePartitionKey, Stored] = {}
-        self.writing: set[SharePartitionKey] = set()
+        self.writing: dict[SharePartitionKey, asyncio.Event] = {}
+        """The share partitions with a pending append, and an event for its end."""
 
     def restore(self, key: bytes, value: bytes, producer_id: int) -> None:
         """Restore a snapshot or an update; may raise ProtocolError."""
@@ -52,7 +54,7 @@ class ShareShard(CompactedShard):
         """Return the records that store a state, or delete it with None; append them at once."""
 
         def appended(error: ErrorCode) -> None:
-            self.writing.remove(key)
+            self.writing.pop(key).set()
             if error:
                 return
             if stored is None:
@@ -60,7 +62,7 @@ class ShareShard(CompactedShard):
             else:
                 self.states[key] = stored
 
-        self.writing.add(key)
+        self.writing[key] = asyncio.Event()
         if stored is None:
             return Write(records.tombstones(key), appended)
         return Write([records.encode(key, stored, self._clock.now_ms())], appended)
@@ -157,10 +159,11 @@ class ShareCoordinator(Coordinator[ShareShard]):
     async def _change(self, key: SharePartitionKey, change: _Change) -> Result:
         """Store a change; return the state after it, NONE if there is no state, or an error."""
         shard = self._find_shard(key)
+        while not isinstance(shard, ErrorCode) and key in shard.writing:
+            await shard.writing[key].wait()
+            shard = self._find_shard(key)  # The append may have ended with the leader epoch.
         if isinstance(shard, ErrorCode):
             return shard
-        if key in shard.writing:
-            return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
         before = shard.states.get(key)
         after = change(before)
         if isinstance(after, ErrorCode):

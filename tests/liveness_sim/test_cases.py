@@ -9,10 +9,14 @@ from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.broker.controller.brokers import CLOSED_SESSION_MS
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from minikafka.broker.metadata.records import ProducerIdsReserved
+from minikafka.broker.peers.brokers import USUAL_TIMEOUT_MS
 from minikafka.broker.raft.link import ControllerUnavailable
 from minikafka.broker.raft.messages import EpochAndOffset, RaftFetchRequest, VoteRequest
+from minikafka.broker.share.persister import Persister
+from minikafka.broker.share.state import SharePartitionKey, ShareState
 from minikafka.cli.majority import _lost_majority
 from minikafka.protocol.control import ReserveProducerIds
+from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import Connector
 
 from ..support.parts import parts_of
@@ -234,6 +238,28 @@ def test_a_share_group_gets_records_from_a_slow_coordinator():
         async with asyncio.timeout(200):
             for _ in range(3):
                 await clients.of_old_clients["job"]()
+
+    assert NetworkWorld(share_coordinator_state_topic_num_partitions=1).play(story) == []
+
+
+@pytest.mark.parametrize("operation", ["read", "write"])
+def test_a_change_of_a_share_state_succeeds_although_its_first_attempt_times_out(operation):
+    async def story(world):
+        async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+            await admin.create_topics([NewTopic("jobs", 1, 3)])
+        topic_id = controller_of(world.controller).image.topics["jobs"].topic_id
+        key = SharePartitionKey("g", topic_id, 0)
+        persisters = {e: Persister(parts_of(e.node).coordinators.parts) for e in world.machines}
+        assert await persisters[world.controller].initialize(key, 0, 0) is ErrorCode.NONE
+        assert await persisters[world.controller].read(key, 0) == ShareState(0, 0, 0)
+        (coordinator,) = leader_of(world, SHARE_STATE_TOPIC)
+        coordinator.set_flush_s(USUAL_TIMEOUT_MS / 1000 + 1)
+        states = persisters[world.others(coordinator)[0]]
+        if operation == "read":
+            assert await states.read(key, 1) == ShareState(0, 1, 0)
+        else:
+            assert await states.write(key, 0, 0, 5, []) is ErrorCode.NONE
+        assert leader_of(world, SHARE_STATE_TOPIC) == {coordinator}
 
     assert NetworkWorld(share_coordinator_state_topic_num_partitions=1).play(story) == []
 
