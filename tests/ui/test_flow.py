@@ -20,10 +20,29 @@ pytestmark = [
 
 API = "./static/api.js"
 SCREENS = ({"width": 1024, "height": 768}, {"width": 1280, "height": 600})
+PHONE = {"width": 390, "height": 844}
 PAGE_SIZE = "[document.documentElement.scrollWidth, document.documentElement.scrollHeight]"
 OVERFLOWING = """() => [...document.querySelectorAll(".worker, .strip, .figures, .keys, button")]
     .filter((each) => each.scrollWidth > each.clientWidth || each.scrollHeight > each.clientHeight)
     .map((each) => each.className)"""
+LABELS_OUTSIDE = """async () => {
+    const { chart } = await import("./static/flow/chart.js");
+    const { create } = await import("./static/dom.js");
+    const [shown, outside] = [document.querySelector(".chart"), []];
+    for (const kind of ["burst", "add", "stop", "crash"]) {
+        for (let time_s = 0; time_s <= 60; time_s += 0.5) {
+            const run = { history: [[time_s, 500]], events: [{ kind, member: 14, time_s }] };
+            const drawn = create(chart({ ...run, time_s: 60 }, 1000));
+            shown.replaceWith(drawn);
+            const plot = drawn.getBoundingClientRect();
+            const { left, right } = drawn.querySelector(".step b").getBoundingClientRect();
+            if (left < plot.left || right > plot.right + 5) outside.push([kind, time_s]);
+            drawn.replaceWith(shown);
+        }
+    }
+    return outside;
+}"""
+"""The marks whose label leaves the chart by more than the radius of a dot."""
 DESCRIBE = """async (change) => {
     const { describe } = await import("./static/flow/story.js");
     const { t } = await import("./static/language.js");
@@ -98,10 +117,18 @@ def test_the_story_fits_a_projector_and_agrees_with_the_cluster(page):
             page.locator(".switches button").first.dispatch_event("click")
 
     follow_story(page, API, check_layout)
-    page.set_viewport_size({"width": 390, "height": 844})
+    page.set_viewport_size(PHONE)
     assert (page.evaluate(PAGE_SIZE)[0], page.evaluate(OVERFLOWING)) == (390, [])
     page.emulate_media(reduced_motion="reduce")
     assert page.evaluate("document.getAnimations().length") == 0
+
+
+def test_a_label_stays_in_the_chart_wherever_its_mark_is(page):
+    for _ in ("en", "ko"):
+        for screen in (*SCREENS, PHONE):
+            page.set_viewport_size(screen)
+            assert page.evaluate(LABELS_OUTSIDE) == []
+        page.locator(".switches button").first.dispatch_event("click")
 
 
 @pytest.mark.long

@@ -41,7 +41,8 @@ function peakAfter(history, from) {
 /** A dot with a label. Of two labels that would overlap, the later one stays. */
 function mark({ kind, member, time_s: time, x, y }, later) {
   // The line falls to the right, so a label is above it on the right, or below it on the left.
-  const hasRoom = kind === "burst" ? x < LABEL_WIDTH : x < 100 - LABEL_WIDTH;
+  // The longest labels take almost half of the chart.
+  const hasRoom = x < (kind === "burst" ? LABEL_WIDTH : 50);
   const isCovered = kind !== "burst" && later.some((each) => each.x - x < LABEL_WIDTH && Math.abs(each.y - y) < LABEL_HEIGHT);
   return h("span", {
     key: `${kind} ${time}`,
