@@ -560,6 +560,42 @@ def test_a_state_that_arrives_between_the_steps_of_a_record_leaves_none_out(scri
     assert steps == [[kind, 3, 4] for kind in ("append", "flush", "replicate", "commit", "deliver")]
 
 
+def test_the_response_follows_the_commit_although_the_next_report_has_a_lower_watermark(scripts):
+    steps = scripts.evaluate(
+        """async () => {
+            const { stepsBetween } = await import("/static/live/steps.js");
+            const committed = {
+                leader: 1, epoch: 1, replicas: [1, 2], isr: [1, 2], down: [], links: [],
+                ends: { 1: 4, 2: 4 }, flushed: 4, watermark: 4, delivered: 3,
+                epochs: [[1, 0]], records: [],
+            };
+            const elected = { leader: 2, epoch: 2, epochs: [[1, 0], [2, 4]], watermark: 3 };
+            return stepsBetween(committed, { ...committed, ...elected }).map(
+                ({ kind, state }) => [kind, state.watermark, state.delivered],
+            );
+        }"""
+    )
+    assert steps == [["elect", 4, 3], ["deliver", 4, 4]]
+
+
+@pytest.mark.parametrize("is_early", [False, True])
+def test_the_response_that_is_derived_again_knows_the_acks_of_its_record(scripts, is_early):
+    steps = scripts.evaluate(
+        """async (isEarly) => {
+            const { stepsBetween } = await import("/static/live/steps.js");
+            const committed = {
+                leader: 1, epoch: 1, replicas: [1, 2], isr: [1, 2], down: [], links: [],
+                ends: { 1: 4, 2: 4 }, flushed: 4, watermark: 4, delivered: 3,
+                epochs: [[1, 0]], logs: {}, records: [{ offset: 3, epoch: 1, isEarly }],
+            };
+            const steps = stepsBetween(committed, committed);
+            return steps.map(({ kind, values }) => [kind, values.isEarly]);
+        }""",
+        is_early,
+    )
+    assert steps == [["deliver", is_early]]
+
+
 def test_the_live_picture_explains_a_failover(ui):
     page = ui.open("live/payments/0", viewport=LAPTOP)
     page.get_by_label("Speed").select_option("Fast")

@@ -8,6 +8,7 @@ from minikafka.broker.coordinator.registry import SHARE_STATE_TOPIC
 from minikafka.broker.node.node import Node
 from minikafka.broker.runtime.patience import Patience
 from minikafka.broker.share import persister
+from minikafka.broker.share.coordinator import ShareCoordinator
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import SharePartitionKey, ShareState, ShareSummary, StateBatch
 from minikafka.protocol.api.create_topics import CreateTopicsRequest, CreateTopicsRequestTopic
@@ -29,6 +30,11 @@ WRITTEN = ShareState(4, 7, 10, (*SCATTERED, FAILED))
 
 def persister_of(node: Node) -> Persister:
     return Persister(parts_of(node).coordinators.parts)
+
+
+def coordinator_of(node: ServedNode) -> ShareCoordinator:
+    """Return the coordinator itself, whose errors a persister would hide by its retries."""
+    return parts_of(node.node).coordinators.share_states.running
 
 
 async def write_state(states: Persister, key: SharePartitionKey) -> None:
@@ -54,6 +60,18 @@ async def check_fencing(states: Persister, key: SharePartitionKey) -> None:
     assert await states.read(key, 8) is ErrorCode.INVALID_REQUEST
     assert await states.write(key, 5, 8, 60, []) is ErrorCode.INVALID_REQUEST
     assert await states.summarize(key) == ShareSummary()
+
+
+async def start_two_writes(node: ServedNode, key: SharePartitionKey) -> list[asyncio.Task]:
+    """Start a write that waits for a silent follower, and another one that waits for the first."""
+    await write_state(persister_of(node.node), key)
+    register(node, OTHER)
+    change(node, SHARE_STATE_TOPIC, replicas=[1, OTHER], isr=[1, OTHER])
+    log = node.partition(SHARE_STATE_TOPIC).log
+    end_offset = log.log_end_offset
+    writes = [asyncio.create_task(coordinator_of(node).write(key, 4, 7, e, [])) for e in (60, 70)]
+    await until(lambda: log.log_end_offset > end_offset)
+    return writes
 
 
 async def test_a_state_survives_a_kill_and_fences_its_writers(node: ServedNode, tmp_path) -> None:
@@ -126,3 +144,32 @@ async def test_a_write_is_confirmed_only_when_it_is_replicated(
         monkeypatch.setattr(persister, "TIMEOUT_MS", 0)
         assert await states.write(key, 4, 7, 60, []) is ErrorCode.COORDINATOR_NOT_AVAILABLE
         assert (await states.summarize(key)).start_offset == 10
+
+
+async def test_a_waiting_change_ends_with_the_leader_epoch(tmp_path) -> None:
+    async with serving(tmp_path, share_coordinator_state_topic_num_partitions=1) as node:
+        key = SharePartitionKey("g", await node.create("jobs"), 0)
+        _, waiting = await start_two_writes(node, key)
+        change(node, SHARE_STATE_TOPIC, leader=OTHER)
+        await until(waiting.done)
+        assert waiting.result() is ErrorCode.NOT_COORDINATOR
+
+
+async def test_a_waiting_change_ends_although_its_topic_is_deleted(tmp_path) -> None:
+    async with serving(tmp_path, share_coordinator_state_topic_num_partitions=1) as node:
+        key = SharePartitionKey("g", await node.create("jobs"), 0)
+        _, waiting = await start_two_writes(node, key)
+        await node.call(DeleteTopicsRequest(topic_names=["jobs"], timeout_ms=30_000), 5)
+        change(node, SHARE_STATE_TOPIC, isr=[1])
+        await until(waiting.done)
+        assert waiting.result() is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
+
+async def test_a_failed_append_changes_nothing_and_lets_the_next_change_run(tmp_path) -> None:
+    async with serving(tmp_path, message_max_bytes=2000) as node:
+        key, states = SharePartitionKey("g", await node.create("jobs"), 0), persister_of(node.node)
+        await write_state(states, key)
+        too_many = [StateBatch(each, each, 2, 1) for each in range(100, 1000, 2)]
+        results = asyncio.gather(states.write(key, 4, 7, 60, too_many), states.read(key, 7))
+        await until(results.done)
+        assert results.result() == [ErrorCode.UNKNOWN_SERVER_ERROR, WRITTEN]
