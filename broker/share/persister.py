@@ -1,8 +1,9 @@
 """Reaches the share coordinator of a share partition: by a call on this node, else by a request.
 
 The methods are those of `ShareCoordinator`. They create `__share_group_state` if necessary, and
-retry while the coordinator moves, loads or does not respond. After TIMEOUT_MS they return
-COORDINATOR_NOT_AVAILABLE; then, as after a cancellation, a change may still take effect.
+retry while the coordinator moves, loads or does not respond. If an attempt fails after TIMEOUT_MS,
+they return COORDINATOR_NOT_AVAILABLE; then, as after a cancellation, a change may still take
+effect. An attempt on this node ends at the latest when the coordinator stops leading.
 """
 
 import asyncio
