@@ -12,6 +12,7 @@ import re
 import struct
 import subprocess
 import sys
+import threading
 import time
 import traceback
 from collections.abc import Callable, Iterator, Sequence
@@ -406,7 +407,17 @@ CHECKS: Final[dict[int, Sequence[Callable[[Any], None]]]] = {
 def _main(chapter: str, file: str, timeout_s: str) -> None:
     # The limit also covers the exit, at which Python waits for the file's threads.
     stacks = open(STACKS, "wb")  # noqa: SIM115
-    faulthandler.dump_traceback_later(float(timeout_s), exit=True, file=stacks)
+
+    def give_up() -> None:
+        faulthandler.dump_traceback(stacks)
+        os._exit(1)
+
+    timer = threading.Timer(float(timeout_s), give_up)
+    timer.daemon = True
+    timer.start()
+    # Faulthandler's own timer reads the stack without the GIL, and can lose it in a running loop.
+    # So it is only for a call that never releases the GIL.
+    faulthandler.dump_traceback_later(float(timeout_s) + 2, exit=True, file=stacks)
     with open(RESULTS, "w", buffering=1, encoding="utf-8") as results:
         _run_checks(int(chapter), Path(file), results)
 

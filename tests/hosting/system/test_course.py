@@ -58,7 +58,9 @@ def test_a_finished_broker_passes(chapter: int, file: Path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("chapter", "line"), [(1, "while True: pass"), (4, "사과")])
+@pytest.mark.parametrize(
+    ("chapter", "line"), [(1, "while True: pass"), (1, "sum(iter(int, 1))"), (4, "사과")]
+)
 def test_a_hang_or_an_error_gets_its_line(chapter: int, line: str, file: Path, monkeypatch):
     monkeypatch.setattr(functions, "TIMEOUT_S", 2.0)
     file.write_text(f"\n{line}\n", encoding="utf-8")
