@@ -4,8 +4,8 @@
     leader of the partition    read, write
 
 A change takes effect when its record is replicated. Until then, other changes of the same share
-partition wait. Usually that is the retry of a slow change. After a quick refusal, its sender would
-take this node for fast again, and give up too early each time (see `peers/brokers.py`).
+partition wait. Most of them are retries of a slow change. A quick refusal would restore the short
+time limit of their sender, whose attempts would then all time out (see `peers/brokers.py`).
 
 Reads and writes append a record even if they change nothing. So a coordinator that has been
 replaced neither returns an old state nor confirms a former leader.

@@ -42,7 +42,7 @@ LABELS_OUTSIDE = """async () => {
     }
     return outside;
 }"""
-"""The marks whose label leaves the chart by more than the radius of a dot."""
+"""The marks whose label leaves the chart by more than 5 px on the right, or at all on the left."""
 DESCRIBE = """async (change) => {
     const { describe } = await import("./static/flow/story.js");
     const { t } = await import("./static/language.js");

@@ -18,13 +18,14 @@ from .disk import note_flushes
 from .loops import run_with_limits
 
 
-def _print_stacks_and_exit() -> None:
-    faulthandler.dump_traceback(2)  # The file may have replaced sys.stderr.
+def print_stacks_and_exit(descriptor: int = 2) -> None:
+    """Print the stacks of all threads, and exit. A reader's file may have replaced sys.stderr."""
+    faulthandler.dump_traceback(descriptor)
     os._exit(1)
 
 
 if __name__ == "__main__":
-    on_end_of_input(_print_stacks_and_exit)
+    on_end_of_input(print_stacks_and_exit)
     note_flushes(sys.argv[1])
     del sys.argv[:2]
     sys.path.insert(0, os.path.dirname(sys.argv[0]))

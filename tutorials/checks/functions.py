@@ -25,6 +25,7 @@ from ...protocol.batch import read_header, validate_batch
 from ...protocol.primitives import ProtocolError
 from ...protocol.records import Record, build_batch, iterate
 from ..support.directories import temporary_directory
+from .child import print_stacks_and_exit
 from .disk import FLUSH_HINT, cut_power, note_flushes
 from .loops import run_with_limits
 from .missing import Missing, claim, expect
@@ -407,12 +408,7 @@ CHECKS: Final[dict[int, Sequence[Callable[[Any], None]]]] = {
 def _main(chapter: str, file: str, timeout_s: str) -> None:
     # The limit also covers the exit, at which Python waits for the file's threads.
     stacks = open(STACKS, "wb")  # noqa: SIM115
-
-    def give_up() -> None:
-        faulthandler.dump_traceback(stacks)
-        os._exit(1)
-
-    timer = threading.Timer(float(timeout_s), give_up)
+    timer = threading.Timer(float(timeout_s), print_stacks_and_exit, [stacks.fileno()])
     timer.daemon = True
     timer.start()
     # Faulthandler's own timer reads the stack without the GIL, and can lose it in a running loop.
