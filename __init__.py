@@ -132,7 +132,7 @@ if TYPE_CHECKING:
     from .protocol.topic_partition import TopicPartition
     from .transport.connector import Connector
 
-__version__ = "0.12.0"
+__version__ = "0.13.0"
 
 __all__ = [
     "AcknowledgeType",

@@ -8,7 +8,7 @@ one release before an upgrade.
 import re
 from typing import Final
 
-PREVIOUS_RELEASE: Final = "0.11.0"
+PREVIOUS_RELEASE: Final = "0.12.0"
 HOW_TO_UPGRADE: Final = (
     f"upgrade the cluster through {PREVIOUS_RELEASE}, or stop all nodes for the upgrade"
 )

@@ -65,7 +65,7 @@ async def test_transactions_are_read_from_the_log_once(data_dir, release):
 
 
 @pytest.mark.parametrize(
-    "release", ["0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0"]
+    "release", ["0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0", "0.12.0"]
 )
 async def test_an_upgrade_from_a_release_with_the_same_files_rebuilds_nothing(data_dir, release):
     run = json.loads((data_dir / LAST_RUN).read_text())
