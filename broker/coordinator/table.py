@@ -67,6 +67,11 @@ class Table(Generic[KeyT, ValueT]):
         """Return the keys that open transactions may still change."""
         return {key for values in self._pending.values() for key in values}
 
+    def pending_items(self) -> Iterator[tuple[KeyT, ValueT | None]]:
+        """Return the keys and values that open transactions have written."""
+        pending = self._pending.values()
+        return ((key, value) for values in pending for key, (_, value) in values.items())
+
     def records(self) -> Iterator[tuple[KeyT, ValueT | None, int]]:
         """Return the arguments with which `add` rebuilds the table, in the order of the log."""
 

@@ -131,8 +131,6 @@ class GroupCoordinator(Coordinator[GroupShard]):
         for shard in list(self._shards.values()):
             if shard.is_loaded:
                 yield from self.offsets.forget_deleted_topics(shard)
-            else:
-                self.offsets.note_deleted_topics(shard)
 
     def expire(self) -> None:
         """Start to delete expired committed offsets, and groups without members and offsets."""
@@ -142,11 +140,11 @@ class GroupCoordinator(Coordinator[GroupShard]):
         return self.offsets.expire(shard, self._expiration_clock.before_ms(self._retention_ms))
 
     def _new_shard(self, partition: Partition) -> GroupShard:
-        new_group, restore = self.classic.new_group, self._restore_modern
-        shard = GroupShard(partition, self._replicas, self._clock, self._loop, new_group, restore)
+        image, new_group, restore = self._parts.image, self.classic.new_group, self._restore_modern
+        shard = GroupShard(
+            partition, self._replicas, image, self._clock, self._loop, new_group, restore
+        )
         partition.on_transaction_end = shard.end_transaction
-        if not shard.is_empty:  # A topic may be deleted and created again before it is loaded.
-            shard.topics.update(self._parts.image.topics)
         return shard
 
     def _restore_modern(self, state: GroupState, key: ModernKey, value: bytes) -> None:

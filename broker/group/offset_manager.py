@@ -27,7 +27,7 @@ class OffsetManager:
     """Writes the changes of committed offsets to the log, and applies them after replication."""
 
     def __init__(self, parts: NodeParts, shard_of: FindShard) -> None:
-        self._topics = parts.image.topics
+        self._topic_ids = parts.image.topic_names
         self._loop = parts.group_loop
         self._shard_of = shard_of
 
@@ -86,8 +86,17 @@ class OffsetManager:
             done(error)
             return
         producer_id, _ = producer
+        # A topic may have been replaced while the producer was being admitted. Its offset counts as
+        # deleted with it, and must not overwrite one of the new topic.
+        pending = [
+            each._replace(producer_id=producer_id)
+            for each in commits
+            if each.committed is not None and each.committed.topic_id in self._topic_ids
+        ]
+        if not pending:
+            done(ErrorCode.NONE)
+            return
         shard.begin_transaction(producer_id, group_id)
-        pending = [each._replace(producer_id=producer_id) for each in commits]
         shard.append(*_begin_write(shard, state, pending), done, producer)
 
     def delete_group(self, group_id: str, done: Done) -> None:
@@ -117,26 +126,21 @@ class OffsetManager:
         known = [each for each in dict.fromkeys(partitions) if each in stored]
         _append(shard, _deletion(shard, state, known), done)
 
-    def note_deleted_topics(self, shard: GroupShard) -> None:
-        """Find the topics that no longer exist, for `forget_deleted_topics`."""
-        shard.deleted_topics |= shard.topics.difference(self._topics)
-        shard.topics -= shard.deleted_topics
-
     def forget_deleted_topics(self, shard: GroupShard) -> Steps[None]:
         """Delete the offsets that groups have committed for deleted topics.
 
-        Otherwise, consumers of a new topic with the same name would start from these offsets.
+        Readers no longer see them. But if one is stored without its topic's id, the next
+        coordinator would assign it to a new topic with the same name.
         """
 
         def visit(group_id: str) -> list[Write]:
             if (state := shard.groups.get(group_id)) is None:
                 return []
-            gone = [each for each in state.offsets.partitions() if each[0] in deleted]
+            gone = state.offsets.of_deleted_topics()
             return _deletion(shard, state, gone) if gone else []
 
-        self.note_deleted_topics(shard)
-        while deleted := shard.deleted_topics:
-            shard.deleted_topics = set()
+        while deleted := shard.topic_ids.difference(self._topic_ids):
+            shard.topic_ids -= deleted
             yield from shard.sweep(shard.groups, visit)
 
     def expire(self, shard: GroupShard, before_ms: int) -> Steps[None]:
@@ -148,7 +152,7 @@ class OffsetManager:
             return []
         group, stored = state.group, state.offsets.partitions()
         # A full disk may have kept `forget_deleted_topics` from deleting these.
-        old = {each for each in stored if each[0] not in self._topics}
+        old = state.offsets.of_deleted_topics()
         is_end = False
         if (subscribed := group.subscribed_topics()) is not None:
             # A group that never had members expires each offset by its own age alone.
@@ -223,7 +227,7 @@ def _begin_write(
     for change in changes:
         state.offsets.begin(change)
         if change.committed is not None:
-            shard.topics.add(change.partition[0])
+            shard.topic_ids.add(change.committed.topic_id)
 
     def appended(error: ErrorCode) -> None:
         state.writes -= 1

@@ -10,11 +10,16 @@ UNSTABLE_OFFSET_COMMIT for the `pending` partitions until the transaction has en
 
 Expiration and deletion take account of changes that are still being written. Otherwise they might
 delete an offset while a newer one is committed.
+
+An offset belongs to the id of its topic. Readers stop seeing it as soon as that topic is deleted,
+without waiting for its tombstone, so a new topic with the same name inherits nothing.
 """
 
 from collections.abc import Container
+from itertools import chain
 from typing import NamedTuple
 
+from ...protocol.primitives import ZERO_UUID
 from ..coordinator.table import NO_PRODUCER_ID, Table
 from ..log.topic_partition import TopicPartition
 
@@ -26,6 +31,7 @@ class CommittedOffset(NamedTuple):
     leader_epoch: int
     metadata: str
     timestamp_ms: int
+    topic_id: bytes = ZERO_UUID
 
 
 class Change(NamedTuple):
@@ -37,9 +43,13 @@ class Change(NamedTuple):
 
 
 class Offsets:
-    """The committed and the pending offsets of one group, by topic and partition."""
+    """The committed and the pending offsets of one group, by topic and partition.
 
-    def __init__(self) -> None:
+    `topic_ids` has the ids of the topics that exist, and changes with the cluster's metadata.
+    """
+
+    def __init__(self, topic_ids: Container[bytes] = ()) -> None:
+        self._topic_ids = topic_ids
         self._table: Table[TopicPartition, CommittedOffset] = Table()
         self._writing: list[Change] = []
         """The changes that are not replicated yet."""
@@ -67,13 +77,15 @@ class Offsets:
 
     def find(self, topic: str, partition: int) -> CommittedOffset | None:
         """Return the committed offset of a partition, None if there is none."""
-        return self._table.find((topic, partition))
+        committed = self._table.find((topic, partition))
+        return committed if self._has_topic(committed) else None
 
     def by_topic(self) -> dict[str, list[int]]:
         """Return the topics and partitions with committed offsets, sorted."""
         topics: dict[str, list[int]] = {}
-        for (topic, partition), _ in sorted(self._table.items()):
-            topics.setdefault(topic, []).append(partition)
+        for (topic, partition), committed in sorted(self._table.items()):
+            if self._has_topic(committed):
+                topics.setdefault(topic, []).append(partition)
         return topics
 
     def pending(self) -> set[TopicPartition]:
@@ -97,6 +109,16 @@ class Offsets:
         """Return the partitions with a committed or pending offset, also if it is being written."""
         return self.newest().keys() | self.pending()
 
+    def of_deleted_topics(self) -> set[TopicPartition]:
+        """Return the partitions whose offsets, committed or pending, are all of deleted topics.
+
+        A tombstone names no topic id. It would also delete an offset of a new topic with the same
+        name, even one that a transaction has not committed yet.
+        """
+        writing = ((each.partition, each.committed) for each in self._writing)
+        offsets = chain(self.newest().items(), self._table.pending_items(), writing)
+        return self.partitions() - {name for name, each in offsets if self._has_topic(each)}
+
     def expired(
         self, before_ms: int, empty_since_ms: int | None, subscribed: Container[str]
     ) -> list[TopicPartition]:
@@ -116,3 +138,6 @@ class Offsets:
         ]
         pending = self.pending() if old else set[TopicPartition]()
         return [partition for partition in old if partition not in pending]
+
+    def _has_topic(self, committed: CommittedOffset | None) -> bool:
+        return committed is not None and committed.topic_id in self._topic_ids

@@ -1,14 +1,16 @@
 """The records of `__consumer_offsets` in Kafka's format. PURE.
 
     key v1      offset commit: group, topic, partition       (v0 is read as well)
-      value v3  offset, leader epoch, metadata, time of the commit
+      value v4  offset, leader epoch, metadata, time of the commit, topic id
     key v2      group metadata: group
       value     see `classic/records.py`
 
 Each key and value starts with its version. A null value is a tombstone: the offset or the group was
 deleted. The topic is compacted by key, so only the newest record of each key counts.
 
-This module writes the versions that Kafka 2.1 to 4.0 write, and reads older and newer ones.
+Older and newer versions are read too. The topic id is a tagged field, which a reader that does not
+know it skips (KIP-915).
+
 The keys of consumer groups and share groups are here too; see `modern/records.py`. `decode_key`
 returns None for other kinds of keys; the log keeps their records unchanged.
 """
@@ -18,14 +20,14 @@ from typing import NamedTuple
 
 from ...protocol.codec import decode, encode, field, message
 from ...protocol.consumer_protocol import decode_versioned, encode_versioned
-from ...protocol.primitives import INT32, INT64, STRING, ProtocolError
+from ...protocol.primitives import INT32, INT64, STRING, UUID, ZERO_UUID, ProtocolError
 from .offsets import CommittedOffset
 
 _VERSION = Struct(">h")
 _NO_KEY = -1
 _OFFSET_KEYS = (0, 1)
 _GROUP_KEY = 2
-_VALUE_VERSION = 3
+_VALUE_VERSION = 4
 GROUP_TYPES = dict.fromkeys((3, 5, 6, 7, 8, 16), "consumer") | dict.fromkeys(range(10, 16), "share")
 """The kind of group to which each further record type belongs."""
 _NAMED_KEYS = (5, 7, 8, 10, 13, 14, 16)
@@ -49,6 +51,7 @@ class OffsetCommitValue:
     metadata: str = field(STRING)
     commit_timestamp: int = field(INT64)
     expire_timestamp: int = field(INT64, "1", default=-1, ignorable=True)
+    topic_id: bytes = field(UUID, "4+", tag=0, default=ZERO_UUID, ignorable=True)
 
 
 @message(key=_NO_KEY, versions="2", flexible="none")
@@ -118,6 +121,7 @@ def encode_offset(committed: CommittedOffset) -> bytes:
         leader_epoch=committed.leader_epoch,
         metadata=committed.metadata,
         commit_timestamp=committed.timestamp_ms,
+        topic_id=committed.topic_id,
     )
     return encode_versioned(value, _VALUE_VERSION)
 
@@ -125,4 +129,6 @@ def encode_offset(committed: CommittedOffset) -> bytes:
 def decode_offset(data: bytes) -> CommittedOffset:
     """Decode the committed offset in the value of a record; raises ProtocolError."""
     value = decode_versioned(OffsetCommitValue, data)
-    return CommittedOffset(value.offset, value.leader_epoch, value.metadata, value.commit_timestamp)
+    return CommittedOffset(
+        value.offset, value.leader_epoch, value.metadata, value.commit_timestamp, value.topic_id
+    )

@@ -12,8 +12,10 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
+from ...protocol.primitives import ZERO_UUID
 from ..coordinator.shard import CompactedShard, Done, KeyValue
 from ..coordinator.table import NO_PRODUCER_ID
+from ..metadata.image import Image
 from ..replica.manager import ReplicaManager
 from ..replica.partition import Partition
 from ..runtime.process import WallClock
@@ -21,7 +23,7 @@ from . import records
 from .classic.group import ClassicGroup
 from .classic.records import decode_group
 from .kind import AnyGroup
-from .offsets import Change, Offsets
+from .offsets import Change, CommittedOffset, Offsets
 
 
 @dataclass(slots=True)
@@ -39,7 +41,7 @@ class GroupState:
 
     group: AnyGroup
     empty_since_ms: int
-    offsets: Offsets = field(default_factory=Offsets)
+    offsets: Offsets
     is_saved: bool = False
     """Whether the log has, or may get, the group's metadata, so that a deletion must be written."""
     writes: int = 0
@@ -86,6 +88,7 @@ class GroupShard(CompactedShard):
         self,
         partition: Partition,
         replicas: ReplicaManager,
+        image: Image,
         clock: WallClock,
         loop: asyncio.AbstractEventLoop,
         new_group: Callable[[str], ClassicGroup],
@@ -95,10 +98,12 @@ class GroupShard(CompactedShard):
         self.groups: dict[str, GroupState] = {}
         self.active: dict[str, GroupState] = {}
         """The groups that may have members or a timer; most groups of an old cluster have none."""
-        self.topics: set[str] = set()
+        self.topic_ids: set[bytes] = set()
         """The topics for which a group may have offsets."""
-        self.deleted_topics: set[str] = set()
-        """The topics whose offsets must still be deleted, even if the name is in use again."""
+        self._image = image
+        topics = () if self.is_empty else image.topics.values()
+        self._first_topic_ids = {each.name: each.topic_id for each in topics}
+        """The topics before the load, during which one may be deleted and created again."""
         self._transactions: dict[int, set[str]] = {}
         """The ids of the groups with pending offsets of a producer, by producer id."""
         self._new_group = new_group
@@ -108,7 +113,8 @@ class GroupShard(CompactedShard):
         """Return the group with this id, and create a classic one if there is none."""
         state = self.groups.get(group_id)
         if state is None:
-            state = GroupState(self._new_group(group_id), self._clock.now_ms())
+            offsets = Offsets(self._image.topic_names)
+            state = GroupState(self._new_group(group_id), self._clock.now_ms(), offsets)
             self.groups[group_id] = state
         return state
 
@@ -169,9 +175,10 @@ class GroupShard(CompactedShard):
         """Restore an offset or a group's metadata; may raise ProtocolError."""
         match records.decode_key(key):
             case records.OffsetCommitKey(group=group_id, topic=topic, partition=partition):
-                change = Change((topic, partition), records.decode_offset(value), producer_id)
+                committed = self._with_topic_id(topic, records.decode_offset(value))
+                change = Change((topic, partition), committed, producer_id)
                 self.state_of(group_id).offsets.apply(change)
-                self.topics.add(topic)
+                self.topic_ids.add(committed.topic_id)
                 if producer_id != NO_PRODUCER_ID:
                     self.begin_transaction(producer_id, group_id)
             case records.GroupMetadataKey(group=group_id):
@@ -180,6 +187,19 @@ class GroupShard(CompactedShard):
                 self._restore_modern(self.state_of(modern.group), modern, value)
             case None:
                 pass
+
+    def _with_topic_id(self, topic: str, stored: CommittedOffset) -> CommittedOffset:
+        """Assign a stored offset to the topic of its name, unless it has an id of this cluster.
+
+        Offsets from releases up to 0.12.0 have no id. Those in files that were copied from Apache
+        Kafka have the ids of Kafka's topics.
+        """
+        topic_id, image = stored.topic_id, self._image
+        if topic_id in image.topic_names:
+            return stored
+        if topic_id != ZERO_UUID and image.may_have_deleted(topic_id):
+            return stored
+        return stored._replace(topic_id=self._first_topic_ids.get(topic, ZERO_UUID))
 
     def _replay_group(self, group_id: str, value: bytes) -> None:
         saved = decode_group(value)

@@ -181,6 +181,10 @@ class Image:
         topic = self.topic_by_id(topic_id)
         return topic is not None and index in topic.partitions
 
+    def may_have_deleted(self, topic_id: bytes) -> bool:
+        """Return whether a topic with this id was deleted, or may be one that was forgotten."""
+        return topic_id in self.deleted_topics or len(self.deleted_topics) >= MAX_DELETED_TOPICS
+
     def is_alive(self, broker_id: int) -> bool:
         """Return whether a broker is registered and not fenced."""
         broker = self.brokers.get(broker_id)

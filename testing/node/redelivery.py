@@ -255,10 +255,11 @@ class RedeliverFault(Fault):
             return
         self._crashes[group] = Crash(lost)
         self._reach(group.group_id, Stage.DROPPED)
-        now_ms = request.context.clock.now_ms()
+        now_ms, topics = request.context.clock.now_ms(), request.context.controller.image.topics
         changes = [
-            Change(partition, CommittedOffset(starts[partition], NO_EPOCH, "", now_ms))
-            for partition in starts.keys() - state.offsets.partitions()
+            Change(name, CommittedOffset(starts[name], NO_EPOCH, "", now_ms, topic.topic_id))
+            for name in starts.keys() - state.offsets.partitions()
+            if (topic := topics.get(name[0])) is not None
         ]
         identity = _identity(message)
         if isinstance(group, ConsumerGroup):  # An earlier epoch may not commit for other members.

@@ -72,5 +72,6 @@ def _read_commit(
         requested.committed_leader_epoch,
         metadata,
         context.clock.now_ms(),
+        found.topic_id,
     )
     return Change((found.name, requested.partition_index), committed)

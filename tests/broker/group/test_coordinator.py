@@ -118,20 +118,21 @@ class Writes:
     """Changes of one group, each of which starts before the previous one is in the log."""
 
     groups: GroupCoordinator
+    topic_id: bytes
     ends: list[ErrorCode] = field(default_factory=list)
     count: int = 0
 
     @staticmethod
     async def of(node: ServedNode) -> "Writes":
         """Create the topic `orders` and return its group's changes."""
-        await node.create("orders")
+        topic_id = await node.create("orders")
         await RawMember.of(node)
-        return Writes(parts_of(node.node).server.context.groups)
+        return Writes(parts_of(node.node).server.context.groups, topic_id)
 
     def commit(self, offset: int, now_ms: int, index: int = 0) -> None:
         """Commit an offset of a partition of `orders` without being a member."""
         self.count += 1
-        committed = CommittedOffset(offset, -1, "", now_ms)
+        committed = CommittedOffset(offset, -1, "", now_ms, self.topic_id)
         commits = [Change(("orders", index), committed)]
         self.groups.offsets.commit(GROUP, Identity(""), commits, self.ends.append)
 
@@ -261,10 +262,11 @@ async def test_the_regular_check_deletes_offsets_that_a_deleted_topic_has_left(
     await writes.end()
     monkeypatch.setattr(writes.groups, "forget_deleted_topics", lambda: iter(()))  # a full disk
     await delete_topic(node)
-    assert await committed(node) == 7
-    writes.groups.expire()
-    await until(lambda: not writes.groups.find(GROUP) or not writes.groups.find(GROUP).writes)
+    await node.create("orders")
     assert await committed(node) == -1
+    assert writes.groups.find(GROUP).offsets.partitions() == {("orders", 0)}
+    writes.groups.expire()
+    await until(lambda: writes.groups.find(GROUP) is None)
 
 
 async def test_deleting_a_topic_deletes_an_offset_that_is_being_written(tmp_path: Path) -> None:

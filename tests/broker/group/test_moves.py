@@ -8,14 +8,9 @@ import pytest
 import pytest_asyncio
 
 from minikafka.broker.coordinator.shard import WRITE_TIMEOUT_MS
-from minikafka.broker.group.coordinator import GroupCoordinator
 from minikafka.broker.group.kind import Identity
-from minikafka.broker.group.offsets import Change, CommittedOffset
-from minikafka.broker.peers.leaders import partition_of
-from minikafka.broker.replica import following, leading
-from minikafka.broker.replica.partition import Partition
+from minikafka.broker.replica import following
 from minikafka.broker.transaction.markers import Results, TransactionEnd, append_markers
-from minikafka.broker.transaction.transaction import ProducerEpoch
 from minikafka.protocol.api.describe_groups import DescribeGroupsRequest
 from minikafka.protocol.api.join_group import JoinGroupRequest
 from minikafka.protocol.api.list_groups import ListGroupsRequest
@@ -28,71 +23,25 @@ from minikafka.protocol.markers import Marker
 from ...support.parts import parts_of
 from ...support.waiting import until
 from ..handlers.group_member import GROUP, RawMember, committed
-from ..handlers.other_brokers import OTHER, change, register
+from ..handlers.other_brokers import OTHER, change
 from ..in_process import ServedNode, SteppedLoop, as_after_kill, run_stepped, serving
-
-OFFSETS_TOPIC = "__consumer_offsets"
-INDEX = partition_of(GROUP, 8)
-NOT_COORDINATOR = ErrorCode.NOT_COORDINATOR
-LOADING = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-OUTSIDER = Identity("", None, -1)
-PRODUCER = ProducerEpoch(7, 0)
-
-
-def groups_of(node: ServedNode) -> GroupCoordinator:
-    coordinator = parts_of(node.node).server.context.groups
-    assert coordinator is not None
-    return coordinator
-
-
-def offsets_partition(node: ServedNode) -> Partition:
-    return node.partition(OFFSETS_TOPIC, INDEX)
-
-
-def lose(node: ServedNode) -> None:
-    """Let another broker become the leader."""
-    change(node, OFFSETS_TOPIC, INDEX, leader=OTHER, replicas=[1, OTHER], isr=[1, OTHER])
-    groups_of(node).resign_partition(INDEX)
-
-
-def take_over(node: ServedNode, isr: list[int]) -> None:
-    """Let this broker lead in a new leader epoch."""
-    change(node, OFFSETS_TOPIC, INDEX, leader=1, replicas=[1, OTHER], isr=isr)
-    groups_of(node).lead(offsets_partition(node), 8)
-
-
-def replicate(node: ServedNode) -> None:
-    """Let the other broker fetch all records."""
-    partition, replicas = offsets_partition(node), parts_of(node.node).replicas
-    epoch = parts_of(node.node).controller.image.brokers[OTHER].epoch
-    end_offset = partition.log.log_end_offset
-    assert not leading.follower_fetched(partition, OTHER, epoch, end_offset, replicas.now_ms())
-    replicas._advance(partition)
-
-
-def commit(node: ServedNode, offset: int) -> list[ErrorCode]:
-    """Start a commit from outside the group; the list gets the response."""
-    answers: list[ErrorCode] = []
-    commits = [Change(("orders", 0), CommittedOffset(offset, -1, "", 0))]
-    groups_of(node).offsets.commit(GROUP, OUTSIDER, commits, answers.append)
-    return answers
-
-
-def offset_of(node: ServedNode) -> int | ErrorCode | None:
-    """Return the committed offset that the coordinator has."""
-    found = groups_of(node).find(GROUP)
-    if found is None or isinstance(found, ErrorCode):
-        return found
-    held = found.offsets.find("orders", 0)
-    return None if held is None else held.offset
-
-
-async def begin(node: ServedNode) -> RawMember:
-    """Create a topic, another broker, and a client that has not joined yet."""
-    await node.create("orders")
-    member = await RawMember.of(node)
-    register(node)
-    return member
+from .moving import (
+    INDEX,
+    LOADING,
+    NOT_COORDINATOR,
+    OFFSETS_TOPIC,
+    OUTSIDER,
+    PRODUCER,
+    begin,
+    commit,
+    commits_of,
+    groups_of,
+    lose,
+    offset_of,
+    offsets_partition,
+    replicate,
+    take_over,
+)
 
 
 @pytest_asyncio.fixture
@@ -230,7 +179,7 @@ def commit_as(node: ServedNode, member: RawMember, offset: int) -> list[ErrorCod
     """Start a commit as this member; the list gets the response."""
     answers: list[ErrorCode] = []
     identity = Identity(member.member_id, None, member.generation)
-    commits = [Change(("orders", 0), CommittedOffset(offset, -1, "", 0))]
+    commits = commits_of(node, offset)
     groups_of(node).offsets.commit(GROUP, identity, commits, answers.append)
     return answers
 
@@ -328,7 +277,7 @@ def test_a_commit_waits_longer_only_if_the_last_write_was_slow(tmp_path: Path) -
 async def committed_in_transaction(node: ServedNode, offset: int) -> None:
     """Let a producer commit an offset in a transaction that stays open."""
     answers: list[ErrorCode] = []
-    commits = [Change(("orders", 0), CommittedOffset(offset, -1, "", 0))]
+    commits = commits_of(node, offset)
     offsets_partition(node).producers.admit(PRODUCER, None)
     groups_of(node).offsets.commit_in_transaction(
         GROUP, OUTSIDER, PRODUCER, commits, answers.append

@@ -27,7 +27,7 @@ class OwnerOfPartitionZero:
 
 
 async def test_another_kind_of_group_checks_commits_its_own_way(node: ServedNode) -> None:
-    await node.create("orders", partitions=2)
+    topic_id = await node.create("orders", partitions=2)
     outsider = await RawMember.of(node)
     assert await outsider.commit(1) == ErrorCode.NONE
     groups = parts_of(node.node).server.context.groups
@@ -36,7 +36,7 @@ async def test_another_kind_of_group_checks_commits_its_own_way(node: ServedNode
 
     async def commit(index: int) -> ErrorCode:
         done = asyncio.Future[ErrorCode]()
-        change = Change(("orders", index), CommittedOffset(7, -1, "", 0))
+        change = Change(("orders", index), CommittedOffset(7, -1, "", 0, topic_id))
         groups.offsets.commit(GROUP, Identity("member", None, 3), [change], done.set_result)
         return await done
 

@@ -1,17 +1,20 @@
 """The committed offsets of a group: writes, transactions, and expiration."""
 
+import pytest
+
 from minikafka.broker.group.offsets import Change, CommittedOffset, Offsets
 
 PRODUCER = 7
+TOPIC_ID, DELETED_ID = b"t" * 16, b"d" * 16
 
 
-def offset(number, timestamp_ms=1):
-    return CommittedOffset(number, -1, "", timestamp_ms)
+def offset(number, timestamp_ms=1, topic_id=TOPIC_ID):
+    return CommittedOffset(number, -1, "", timestamp_ms, topic_id)
 
 
 def offsets(*rows):
     """Return the committed offsets of these topics, partitions and times."""
-    made = Offsets()
+    made = Offsets({TOPIC_ID})
     for topic, partition, timestamp_ms in rows:
         made.apply(Change((topic, partition), offset(7, timestamp_ms)))
     return made
@@ -94,7 +97,7 @@ def test_an_aborted_offset_vanishes():
 
 
 def test_an_offset_that_was_not_written_is_not_pending():
-    made = Offsets()
+    made = offsets()
     first, second = (Change(("a", 0), offset(each), PRODUCER) for each in (1, 2))
     made.apply(first)
     made.begin(second)
@@ -117,3 +120,25 @@ def test_deleting_an_offset_deletes_the_pending_one():
     made.apply(Change(("a", 0), None))
     made.end_transaction(PRODUCER, is_commit=True)
     assert made.partitions() == set()
+
+
+def test_an_offset_is_hidden_as_soon_as_its_topic_is_deleted():
+    topic_ids = {TOPIC_ID, DELETED_ID}
+    made = Offsets(topic_ids)
+    made.apply(Change(("a", 0), offset(7, topic_id=DELETED_ID)))
+    made.apply(Change(("b", 0), offset(8)))
+    assert made.find("a", 0).offset == 7
+    topic_ids.remove(DELETED_ID)
+    assert made.find("a", 0) is None
+    assert made.by_topic() == {"b": [0]}
+    assert made.of_deleted_topics() == {("a", 0)}
+
+
+@pytest.mark.parametrize("write", [Offsets.begin, Offsets.apply])
+@pytest.mark.parametrize("producer_id", [-1, PRODUCER])
+def test_no_tombstone_is_due_once_the_new_topic_has_an_offset(write, producer_id):
+    made = offsets()
+    write(made, Change(("a", 1), offset(7, topic_id=DELETED_ID), producer_id))
+    made.apply(Change(("a", 0), offset(7, topic_id=DELETED_ID)))
+    write(made, Change(("a", 0), offset(2), producer_id))
+    assert made.of_deleted_topics() == {("a", 1)}

@@ -28,6 +28,7 @@ from minikafka.protocol.primitives import ProtocolError
 texts = st.text(max_size=20)
 int32s = st.integers(-(2**31), 2**31 - 1)
 int64s = st.integers(-(2**63), 2**63 - 1)
+topic_ids = st.binary(min_size=16, max_size=16)
 members = st.builds(
     MemberMetadata,
     member_id=texts,
@@ -58,8 +59,10 @@ def test_the_key_of_an_offset_is_kafkas():
 
 
 def test_the_value_of_an_offset_is_kafkas():
-    golden = bytes.fromhex("0003 0000000000001267 00000005 0002 6f6b 00000180aabbccdd")
-    committed = CommittedOffset(4711, 5, "ok", 0x180AABBCCDD)
+    """These bytes are from the first record in `tests/kafka/transactional_offsets`."""
+    topic_id = bytes.fromhex("8421baaf80ab4f8a8f8cdb28e255e7e9")
+    golden = bytes.fromhex("0004 0000000000000001 ffffffff 01 000001a2a47fa5d8 010010") + topic_id
+    committed = CommittedOffset(1, -1, "", 0x1A2A47FA5D8, topic_id)
     assert encode_offset(committed) == golden
     assert decode_offset(golden) == committed
 
@@ -67,6 +70,8 @@ def test_the_value_of_an_offset_is_kafkas():
 def test_older_values_of_an_offset_are_read():
     of_version_1 = bytes.fromhex("0001 0000000000000007 0000 00000000000000aa 00000000000000bb")
     assert decode_offset(of_version_1) == CommittedOffset(7, -1, "", 0xAA)
+    of_version_3 = bytes.fromhex("0003 0000000000001267 00000005 0002 6f6b 00000180aabbccdd")
+    assert decode_offset(of_version_3) == CommittedOffset(4711, 5, "ok", 0x180AABBCCDD)
 
 
 def test_the_metadata_of_a_group_is_kafkas():
@@ -112,7 +117,7 @@ def test_every_group_survives_encoding(group):
     assert decode_group(encode_group(group, group.current_state_timestamp)) == group
 
 
-@given(committed=st.builds(CommittedOffset, int64s, int32s, texts, int64s))
+@given(committed=st.builds(CommittedOffset, int64s, int32s, texts, int64s, topic_ids))
 def test_every_offset_survives_encoding(committed):
     assert decode_offset(encode_offset(committed)) == committed
 

@@ -34,6 +34,7 @@ from ..handlers.group_member import GROUP, RawMember
 from ..in_process import ServedNode, SetClock, serving
 from ..log.compacting import records_in
 from ..transactions import install
+from .moving import PRODUCER, commits_of, recreate
 
 DAY_MS = 24 * 3_600_000
 OUTSIDER = Identity("")
@@ -78,7 +79,8 @@ class Transactions:
         identity: Identity = OUTSIDER,
     ) -> ErrorCode:
         """Commit an offset of `orders`, in the transaction of `producer` if there is one."""
-        committed = CommittedOffset(offset, -1, "", self.clock.now_ms())
+        topic_id = self.node.partition("orders").topic_id
+        committed = CommittedOffset(offset, -1, "", self.clock.now_ms(), topic_id)
         commits = [Change(("orders", partition), committed)]
         done: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
         if producer is None:
@@ -302,3 +304,31 @@ async def test_a_marker_counts_at_any_step_of_a_load(node: ServedNode, is_commit
         offsets = shard.groups[GROUP].offsets
         assert not offsets.pending()
         assert [each.offset for each in offsets.newest().values()] == ([7, 8] if is_commit else [3])
+
+
+async def test_a_transaction_commits_after_a_new_coordinator_and_a_new_topic(
+    node: ServedNode,
+) -> None:
+    group = await Transactions.of(node)
+    await group.commit(8, producer=1)
+    group.groups.resign_partition(group.log.index)
+    await recreate(node)
+    await group.reload()
+    await group.end(1, is_commit=True)
+    assert group.offset() is None
+
+
+async def test_a_late_transactional_commit_leaves_the_offset_of_the_new_topic(
+    node: ServedNode,
+) -> None:
+    """The request has arrived before the deletion, and has waited for the producer's admission."""
+    group = await Transactions.of(node)
+    late = commits_of(node, 8)
+    await recreate(node)
+    await group.commit(2)
+    answers: list[ErrorCode] = []
+    group.log.producers.admit(PRODUCER, None)
+    group.groups.offsets.commit_in_transaction(GROUP, OUTSIDER, PRODUCER, late, answers.append)
+    await until(lambda: answers == [ErrorCode.NONE])
+    await group.end(PRODUCER.producer_id, is_commit=True)
+    assert group.offset() == 2
