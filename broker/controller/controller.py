@@ -72,7 +72,7 @@ MAX_QUEUED_COMMANDS = 10_000
 MAX_CHANGES_PER_BATCH = 2000
 """Maximum number of records in each batch of a divisible command; a batch is applied at once."""
 RECORDS_READ_AT_ONCE = 1000
-"""Number of records that `find_deleted_topics` reads before other tasks run."""
+"""Number of records that a search of the metadata log reads before other tasks run."""
 PREPARE_BATCH_SIZE = 16
 """Maximum number of records, other than deletions, for one call of `Controller.prepare`."""
 REPLAY_RETRY_S = 0.1
@@ -311,26 +311,33 @@ class Controller:
         found = {(recent[each], each) for each in topic_ids if each in recent}
         if len(found) == len(topic_ids) or len(recent) < MAX_DELETED_TOPICS:
             return found
+        changes = await self._topic_changes(topic_ids, 0)
+        names = {each.topic_id: each.name for each in changes if isinstance(each, TopicCreated)}
+        deleted = (each.topic_id for each in changes if isinstance(each, TopicDeleted))
+        return {(names[each], each) for each in deleted}
+
+    async def find_created_topics(self, topic_ids: Set[bytes], from_offset: int) -> Set[bytes]:
+        """Return those of `topic_ids` that the metadata log creates from `from_offset` on."""
+        changes = await self._topic_changes(topic_ids, from_offset)
+        return {each.topic_id for each in changes if isinstance(each, TopicCreated)}
+
+    async def _topic_changes(
+        self, topic_ids: Set[bytes], from_offset: int
+    ) -> list[TopicCreated | TopicDeleted]:
+        """Read the creations and deletions of these topics from the metadata log, in steps."""
         while True:
+            changes: list[TopicCreated | TopicDeleted] = []
             try:
-                return await self._find_deleted_topics(topic_ids)
+                for number, (_, record) in enumerate(self.committed(from_offset)):
+                    if number % RECORDS_READ_AT_ONCE == 0:
+                        await asyncio.sleep(0)
+                    found = decode_only(record.value, TopicCreated, TopicDeleted)
+                    if found is not None and found.topic_id in topic_ids:
+                        changes.append(found)
             except CorruptLog as damage:
                 await self._wait_for_repair(damage)
-
-    async def _find_deleted_topics(self, topic_ids: Set[bytes]) -> Set[tuple[str, bytes]]:
-        names: dict[bytes, str] = {}
-        deleted: set[tuple[str, bytes]] = set()
-        for number, (_, record) in enumerate(self.committed(0)):
-            if number % RECORDS_READ_AT_ONCE == 0:
-                await asyncio.sleep(0)
-            match decode_only(record.value, TopicCreated, TopicDeleted):
-                case TopicCreated(topic_id=topic_id, name=name) if topic_id in topic_ids:
-                    names[topic_id] = name
-                case TopicDeleted(topic_id=topic_id) if topic_id in topic_ids:
-                    deleted.add((names[topic_id], topic_id))
-                case _:
-                    pass
-        return deleted
+            else:
+                return changes
 
     async def submit(self, command: Command | LongCommand) -> CommandResult:
         """Execute a command and commit its records.

@@ -511,6 +511,7 @@ class Parts:
             # taken over.
             self.replicas.lease.suspend(is_suspended=True)
         await self.replica_host.remove_deleted(self.controller.find_deleted_topics)
+        await self.replica_host.forget_replaced(self.controller.find_created_topics)
         self.replica_host.open_all()
         self._warn_of_file_limit()
         self.controller.prepare = self.replica_host.prepare

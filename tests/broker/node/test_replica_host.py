@@ -11,6 +11,7 @@ from minikafka.broker.controller.controller import Controller
 from minikafka.broker.log import checkpoints
 from minikafka.broker.log.files import Files
 from minikafka.broker.log.last_run import LAST_RUN, LastRun, load
+from minikafka.broker.log.manifest import MANIFEST
 from minikafka.broker.node.parts import NodeError
 from minikafka.broker.raft.metadata_log import METADATA_DIRECTORY
 from minikafka.broker.replica.fetcher import ReplicaFetcher
@@ -229,6 +230,40 @@ async def test_partitions_of_topics_that_were_deleted_while_the_node_was_down_ar
         assert (await node.produce("orders", batch_of())).base_offset == 0
     assert "2 (orders-0, orders-1)" in caplog.text
     assert "2 (backup-0, moved-0)" in caplog.text
+
+
+async def replace_orders(node):
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 5)
+    await node.create("orders")
+
+
+async def test_a_new_topic_does_not_inherit_a_checkpoint_that_has_no_manifest(tmp_path, caplog):
+    """The node crashes after the deletion, and learns of the new topic at its next start."""
+    async with serving(tmp_path / "node") as node:
+        await node.create("orders")
+        await node.produce("orders", batch_of(b"old"))
+        await parts_of(node.node).checkpointer.checkpoint()
+        down = as_after_kill(tmp_path / "node")
+        await replace_orders(node)
+    rmtree(down / "orders-0")
+    rmtree(down / METADATA_DIRECTORY)
+    (tmp_path / "node" / METADATA_DIRECTORY).rename(down / METADATA_DIRECTORY)
+    (down / MANIFEST).unlink()
+    async with serving(down) as node:
+        produced = await node.produce("orders", batch_of(b"new"))
+        assert (produced.error_code, produced.base_offset) == (ErrorCode.NONE, 0)
+    assert "unavailable" not in caplog.text
+
+
+async def test_a_new_topic_that_has_lost_its_directory_is_damaged_without_a_manifest(tmp_path):
+    async with serving(tmp_path) as node:
+        await node.create("orders")
+        await replace_orders(node)
+        await node.produce("orders", batch_of(b"new"))
+    rmtree(tmp_path / "orders-0")
+    (tmp_path / MANIFEST).unlink()
+    async with serving(tmp_path) as node:
+        assert parts_of(node.node).replicas.unserved["orders", 0].is_damaged
 
 
 @pytest.mark.parametrize("name", ["Team.events", "team_events"])
