@@ -7,7 +7,8 @@ aiokafka_client       aiokafka, for asyncio
 minikafka_client      our own
 asyncio_client        the base of the last two
 kcat_client           the command line of librdkafka, as Debian has it; single calls only
-transactions          the same transactions with each of them, and with Java and kafkajs
+java_client           Apache Kafka's own, in a JVM; producers and consumers only
+transactions          the same transactions with each of them, and with kafkajs
 installed             where the clients in other languages are
 """
 
@@ -24,6 +25,6 @@ LIBRARIES = {
 
 
 def library(name: str, bootstrap: str) -> Library:
-    """Return the adapter of one of LIBRARIES; no other library is imported."""
-    module = import_module(f".{name.replace('-', '_')}_client", __name__)
-    return getattr(module, LIBRARIES[name])(bootstrap)
+    """Return the adapter of one of LIBRARIES, or of "Java"; no other library is imported."""
+    module = import_module(f".{name.lower().replace('-', '_')}_client", __name__)
+    return getattr(module, {**LIBRARIES, "Java": "JavaClient"}[name])(bootstrap)

@@ -17,6 +17,7 @@ A producer has a name here, so that two of them can have the same transactional 
 import asyncio
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -34,7 +35,7 @@ CLIENTS = (*LIBRARIES, "Java", "kafkajs")
 
 
 class LibraryTransactions:
-    """A client in this process; the event loop runs only during an operation."""
+    """A client with a `Library` adapter; the event loop runs only during an operation."""
 
     def __init__(self, name: str, bootstrap: str) -> None:
         self._library = library(name, bootstrap)
@@ -49,6 +50,9 @@ class LibraryTransactions:
 
     def start(self, producer, transactional_id):
         async def start() -> None:
+            if replaced := self._producers.pop(producer, None):
+                with suppress(self.error):  # It may be fenced.
+                    await replaced.close()
             new = self._library.new_producer(transactional_id=transactional_id, **self._options)
             self._producers[producer] = new
             await new.start()
@@ -165,9 +169,6 @@ class ProgramTransactions:
 
 def transactions_of(name: str, bootstrap: str) -> LibraryTransactions | ProgramTransactions:
     """Start one of CLIENTS; its `error` is the class of the exceptions for errors of the broker."""
-    if name == "Java":
-        program = str(HERE / "TransactionalClient.java")
-        return ProgramTransactions(*apache_kafka.JAVA, program, bootstrap)
     if name == "kafkajs":
         return ProgramTransactions(*node_command(HERE / "transactional_client.js"), bootstrap)
     return LibraryTransactions(name, bootstrap)
