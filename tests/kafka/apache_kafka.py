@@ -76,17 +76,18 @@ class ApacheKafka:
         """`settings` are added to its server.properties, with underscores for dots.
 
         `is_secure` adds the listeners of `secure`, and an authorizer. A node that `joins` another
-        one is only a broker, and has the id 2.
+        one is only a broker, and has the id 2. `ports` are those for clients and of the controller.
         """
         self._java = java
         self._ports = ReservedPorts(2)  # Kept for the next start.
-        self.bootstrap_servers, controller = (f"{HOST}:{port}" for port in self._ports.numbers)
+        ports = ports or self._ports.numbers
+        self.bootstrap_servers, controller = (f"{HOST}:{port}" for port in ports)
         self.data_dir = directory / "data"
         self.log_file = directory / "output.txt"
         self._properties = directory / "server.properties"
         self.data_dir.mkdir(parents=True)
-        self._voters: str = joins._voters if joins else f"1@{controller}"
-        node_id = "2" if joins else "1"
+        self._voters: str = joins._voters if joins else f"{node_id}@{controller}"
+        node_id = 2 if joins else node_id
         listeners = [f"PLAINTEXT://{self.bootstrap_servers}"]
         if not joins:
             listeners.append(f"CONTROLLER://{controller}")
@@ -97,13 +98,13 @@ class ApacheKafka:
             settings |= self.secure.settings()
         _write_properties(
             self.data_dir / "meta.properties",
-            {"version": "1", "cluster.id": "bWluaWthZmthLXRlc3RzIQ", "node.id": node_id},
+            {"version": "1", "cluster.id": "bWluaWthZmthLXRlc3RzIQ", "node.id": str(node_id)},
         )
         _write_properties(
             self._properties,
             {
                 "process.roles": "broker" if joins else "broker,controller",
-                "node.id": node_id,
+                "node.id": str(node_id),
                 "controller.quorum.voters": self._voters,
                 "controller.listener.names": "CONTROLLER",
                 "listeners": ",".join(listeners),
@@ -179,6 +180,10 @@ class ApacheKafka:
             with connection.makefile("rb") as received:
                 (size,) = SIZE.unpack(received.read(SIZE.size))
                 return received.read(size)
+
+    def send_signal(self, number: int) -> None:
+        """Send a signal to the running node, without waiting for its effect."""
+        os.kill(self.pid, number)
 
     def shut_down(self) -> None:
         """SIGTERM: a clean shutdown, which completes the files."""

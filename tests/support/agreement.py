@@ -68,10 +68,14 @@ def _knows_leaders(address: str, names: set[str]) -> bool:
 
 
 def _metadata(address: str) -> MetadataResponse:
-    """Ask exactly this node; a client would choose one."""
+    return ask_node(address, MetadataRequest(topics=None), VERSION)
+
+
+def ask_node(address: str, request: Any, version: int) -> Any:
+    """Return the response of exactly this node; a client would choose one."""
     host, _, port = address.rpartition(":")
     with socket.create_connection((host, int(port)), DEADLINE_S) as connection:
-        connection.sendall(frame_of(MetadataRequest(topics=None), VERSION, 1))
+        connection.sendall(frame_of(request, version, 1))
         with connection.makefile("rb") as stream:
             frame = stream.read(int.from_bytes(stream.read(4)))
-    return decode_answer(frame, MetadataRequest, VERSION)
+    return decode_answer(frame, type(request), version)
