@@ -71,6 +71,8 @@ class ApacheKafka:
         is_secure: bool = False,
         more_listeners: Sequence[str] = (),
         joins: "ApacheKafka | None" = None,
+        node_id: int = 1,
+        ports: Sequence[int] = (),
         **settings: str,
     ) -> None:
         """`settings` are added to its server.properties, with underscores for dots.
