@@ -40,6 +40,7 @@ from .administration.share_offsets import ShareOffset
 from .administration.topics import NewPartitions, NewTopic, PartitionReassignment
 from .administration.transactions import TransactionDescription, TransactionListing
 from .client import Client
+from .delay.deleting import delete_with_delayed
 from .group.coordinator import Coordinator
 from .group.offsets import fetch_committed, fetch_committed_of_groups
 from .network import requests
@@ -181,9 +182,12 @@ class AdminClient(Client[Network]):
         raise_first(outcomes)
 
     async def delete_topics(self, names: Sequence[str], *, timeout_ms: int | None = None) -> None:
-        """Delete topics with all their records."""
+        """Delete topics with all their records, including those that `send_later` has delayed.
+
+        For these, the user must be allowed to describe and delete `minikafka-delay.TOPIC`.
+        """
         network, timeout_ms = self._require_running(), self._or_default(timeout_ms)
-        raise_first(await topic_requests.delete_topics(network, _listed(names), timeout_ms))
+        await delete_with_delayed(network, self.connector, _listed(names), timeout_ms)
 
     async def delete_records(
         self, offsets: Mapping[TopicPartition, int], *, timeout_ms: int | None = None

@@ -35,7 +35,6 @@ from ..tasks.admin.admin import QueueAdmin
 from ..tasks.admin.deleting import (
     Deletion,
     delete_exactly,
-    delete_with_delayed,
     deletions_of,
     require_same_topic,
     why_records_must_stay,
@@ -85,7 +84,7 @@ class ClusterChanger:
         async with await self.new_admin() as admin:
             if topic_id is not None:
                 await require_same_topic(admin, name, topic_id)
-            await delete_with_delayed(admin, [name])
+            await admin.delete_topics([name])
         return {"name": name}
 
     async def delete_records(self, name: str, body: Fields) -> Fields:

@@ -1,8 +1,12 @@
 """Tests of the admin client with a real broker and with scripted controllers."""
 
+import uuid
+
 import pytest
 
-from minikafka import AdminClient, KafkaError, NewPartitions, NewTopic, TopicPartition
+from minikafka import AdminClient, KafkaError, NewPartitions, NewTopic, Producer, TopicPartition
+from minikafka.client.administration import topics as topic_requests
+from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.errors import ClientNotRunning
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,
@@ -182,3 +186,17 @@ async def test_a_query_is_sent_again_after_a_broken_connection():
 async def test_use_before_start_or_after_close_is_an_error():
     with pytest.raises(ClientNotRunning, match="not been started"):
         await AdminClient().list_topics()
+
+
+async def test_a_deleted_topic_takes_its_delayed_records_with_it(shared_broker):
+    gone, missing, kept = names = [f"{each}-{uuid.uuid4().hex}" for each in ("a", "b", "c")]
+    async with AdminClient(**shared_broker.client_options) as admin:
+        await admin.create_topics([NewTopic(name, 1, 1) for name in names])
+        async with Producer(**shared_broker.client_options) as producer:
+            for name in names:
+                await producer.send_later(name, b"old", delay_s=3600)
+        await topic_requests.delete_topics(admin._running, [missing], 30_000)
+        with pytest.raises(KafkaError, match=missing):
+            await admin.delete_topics([missing, gone])
+        left = {each for each in await admin.list_topics() if each.endswith(tuple(names))}
+    assert left == {kept, delay_topic_of(kept), delay_topic_of(missing)}
