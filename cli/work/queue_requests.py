@@ -12,7 +12,7 @@ from ...client.administration.remedy import Remedy, naming
 from ...client.reading import ScanProgress
 from ...protocol.acl_command import grant
 from ...protocol.errors import GroupIdNotFound
-from ...tasks.admin.admin import PurgePlan, QueueAdmin
+from ...tasks.admin.admin import Purged, PurgePlan, QueueAdmin
 from ...tasks.admin.state import QueueState
 from ...tasks.formats.names import TASK_PREFIX, is_queue_name, queue_name
 from .. import command
@@ -86,11 +86,11 @@ async def find_queue(
         raise Failure(text) from error
 
 
-async def run_purge(state: QueueState, plan: PurgePlan, admin: QueueAdmin) -> int:
-    """Delete what a plan names; return how many delayed jobs a worker has moved meanwhile."""
+async def run_purge(state: QueueState, plan: PurgePlan, admin: QueueAdmin) -> Purged:
+    """Delete the records that a plan names."""
     with naming(admin.remedy_for(state)):
         try:
-            return await admin.purge(plan.deletions)
+            return await admin.purge(state, plan.deletions, current_ms())
         except ValueError as error:
             raise Failure(str(error)) from error
 

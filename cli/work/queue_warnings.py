@@ -1,13 +1,13 @@
 """The warnings and notes of `minikafka queue`."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 import click
 
 from ...hosting.printable import printable
 from ...hosting.shell_command import shell_command
-from ...tasks.admin.admin import PurgePlan
+from ...tasks.admin.admin import Kind, PurgePlan
 from ...tasks.admin.search import FoundJob, JobQuery
 from ...tasks.admin.state import QueueState
 from ..terminal.table import counted, shown_time
@@ -112,6 +112,23 @@ def purge_warnings(plan: PurgePlan) -> Iterator[str]:
         yield "dead letters that have no copy of their record cannot be resent after the purge"
     if plan.spares_fetched:
         yield "workers still run the jobs that they have already fetched, unless you restart them"
+
+
+def taken_warnings(
+    state: QueueState, taken: Mapping[Kind, int], may_be_fetched: bool
+) -> Iterator[str]:
+    """Yield which jobs a purge has missed, because they had left since its plan."""
+    if count := taken.get("waiting"):
+        yield f"workers took {counted(count, 'waiting job')} in the meantime"
+    if count := taken.get("delayed"):
+        yield f"workers moved {counted(count, 'delayed job')} on in the meantime: purge again"
+    if count := taken.get("dead"):
+        yield f"{counted(count, 'dead letter')} left the queue in the meantime, as by a resend"
+    if may_be_fetched:
+        yield "the count includes the jobs that workers had already fetched; those still run"
+    if state.is_task_queue and (may_be_fetched or taken.get("waiting") or taken.get("delayed")):
+        pause = shell_command("minikafka queue pause", state.name)
+        yield f"to keep workers from starting jobs during a purge, first run `{pause}`"
 
 
 def warn(sentences: Iterable[str]) -> None:

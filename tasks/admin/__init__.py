@@ -9,5 +9,5 @@ admin        reads all that from a cluster, writes instructions, and purges queu
 operating    pauses and resumes a queue, and cancels or retries one job
 stored       reads all unfinished jobs of a task queue, or deletes all that it owns
 copying      copies a task queue to another cluster
-deleting     deletes topics with their delayed records, and exactly the records that were shown
+deleting     deletes exactly the records that were shown
 """

@@ -1,17 +1,12 @@
-"""Deletes topics with their delayed records, and the records that a user has agreed to delete."""
+"""Deletes the records that a user has agreed to delete."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from ...client.admin import AdminClient
-from ...client.administration.remedy import Remedy, naming
-from ...client.delay.steps import delay_topic_of
 from ...client.network.metadata import TopicInfo
 from ...client.work.dead_letters.resend_log import LOG_SUFFIX
-from ...hosting.shell_command import shell_command
-from ...protocol.acl_command import grant
 from ...protocol.dead_letters import TOPIC_PREFIX
-from ...protocol.errors import KafkaError
 from ...protocol.topic_names import SCHEMAS_TOPIC
 from ...protocol.topic_partition import TopicPartition
 from ..formats.names import belongs_to_queue, is_delay_name
@@ -46,11 +41,18 @@ def deletions_of(
 
 async def delete_exactly(admin: AdminClient, deletions: Sequence[Deletion]) -> None:
     """Delete these records; raises KafkaError, and ValueError if a topic has been replaced."""
-    ends: dict[TopicPartition, int] = {}
-    for topic, topic_id, offsets in deletions:
+    for topic, topic_id, _ in deletions:
         await require_same_topic(admin, topic, topic_id)
-        ends |= {TopicPartition(topic, index): each.stop for index, each in offsets.items()}
-    await admin.delete_records(ends)
+    await admin.delete_records(ends_of(deletions))
+
+
+def ends_of(deletions: Iterable[Deletion]) -> dict[TopicPartition, int]:
+    """Return the first offset that stays, for each partition that loses records."""
+    return {
+        TopicPartition(topic, index): each.stop
+        for topic, _, offsets in deletions
+        for index, each in offsets.items()
+    }
 
 
 async def require_same_topic(admin: AdminClient, name: str, topic_id: str) -> None:
@@ -74,26 +76,3 @@ def why_records_must_stay(name: str) -> str | None:
         f"workers keep their jobs or their state in {name!r}; to delete a queue's {kind} "
         f"jobs, use `minikafka queue purge QUEUE --{kind}`"
     )
-
-
-async def delete_with_delayed(admin: AdminClient, names: Sequence[str]) -> list[str]:
-    """Delete topics and their delay topics, and return the latter; raises KafkaError.
-
-    A new topic of the same name would get the delayed records.
-    A delay topic that the user may not describe stays, because the cluster hides it.
-    """
-    others = set(await admin.list_topics()).difference(names)
-    delay_topics = {name: each for name in names if (each := delay_topic_of(name)) in others}
-    if without_delayed := [name for name in names if name not in delay_topics]:
-        await admin.delete_topics(without_delayed)
-    # One at a time, because a request that is refused for one topic still deletes the others.
-    for name, delay_topic in delay_topics.items():
-        await admin.delete_topics([name])  # First, so that a refusal costs no delayed record.
-        with naming(Remedy(admin.connector, grant(operation="delete", topic=[delay_topic]))):
-            try:
-                await admin.delete_topics([delay_topic])
-            except KafkaError as error:
-                rest = shell_command("minikafka topic delete", delay_topic)
-                text = f"topic {name!r} is deleted, but its delayed records need `{rest}`: {error}"
-                raise KafkaError.of(error.code, text) from error
-    return list(delay_topics.values())

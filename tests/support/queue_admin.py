@@ -11,7 +11,7 @@ import pytest
 
 from minikafka import Consumer, NewTopic, Producer, ShareConsumer, Worker
 from minikafka.tasks import Queue, QueueWorker
-from minikafka.tasks.admin.admin import QueueAdmin
+from minikafka.tasks.admin.admin import Purged, PurgePlan, QueueAdmin
 from minikafka.tasks.admin.state import QueueState
 from minikafka.transport.connector import PLAINTEXT
 
@@ -68,8 +68,11 @@ class Shop:
                     return state
             await asyncio.sleep(0.05)
 
-    async def purge(self, *kinds: str) -> None:
-        await self.admin.purge((await self.admin.plan_purge(await self.state(), kinds)).deletions)
+    async def purge(self, *kinds: str) -> Purged:
+        return await self.carry_out(await self.admin.plan_purge(await self.state(), kinds))
+
+    async def carry_out(self, plan: PurgePlan) -> Purged:
+        return await self.admin.purge(await self.state(), plan.deletions, now_ms())
 
 
 @pytest.fixture

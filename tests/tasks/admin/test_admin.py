@@ -143,7 +143,7 @@ async def test_a_purge_names_the_other_groups_of_the_topic(shop):
         [f"audit-{shop.name}"],
     )
     assert [(each.topic, each.offsets) for each in plan.deletions] == [(shop.name, {0: range(2)})]
-    await shop.admin.purge(plan.deletions)
+    assert await shop.carry_out(plan) == ({"waiting": 1}, False)
     assert (await shop.state(waiting=0)).oldest_age_ms is None
     first = TopicPartition(shop.name, 0)
     assert (await shop.admin.list_offsets({first: -2}))[first].offset == 2
@@ -156,18 +156,54 @@ async def test_a_purge_spares_later_jobs(shop):
     plan = await shop.admin.plan_purge(await shop.state(), ["waiting", "delayed"])
     await shop.send(b"later")
     await shop.send(b"later", delay_s=DAY_S)
-    assert await shop.admin.purge(plan.deletions) == 0
+    assert await shop.carry_out(plan) == ({"waiting": 1, "delayed": 1}, False)
     state = await shop.state()
     assert [each.arguments for each in state.oldest_jobs + state.delayed_jobs] == ["later"] * 2
 
 
-async def test_a_purge_counts_the_delayed_jobs_that_have_moved_since_its_plan(shop):
+async def test_a_purge_does_not_count_the_delayed_jobs_that_have_moved_since_its_plan(shop):
     await shop.commit(0)
-    await shop.send(b"moved", b"held", delay_s=DAY_S)
+    await shop.send(b"moved", b"held", b"held", delay_s=DAY_S)
     plan = await shop.admin.plan_purge(await shop.state(), ["delayed"])
     [(topic, _, [step])] = plan.deletions
     await shop.admin.alter_group_offsets(topic, {(topic, step): 1})
-    assert await shop.admin.purge(plan.deletions) == 1
+    assert await shop.carry_out(plan) == ({"delayed": 2}, False)
+
+
+@pytest.mark.parametrize("share", [False, True])
+async def test_a_purge_does_not_count_the_jobs_that_have_run_since_its_plan(shop, share):
+    start, end, seen = asyncio.Event(), asyncio.Event(), []
+
+    async def handle(record) -> None:
+        seen.append(record.value)
+        await (end if record.value == b"long" else start).wait()
+
+    await shop.send(b"long", b"long", b"short", b"short", b"short")
+    async with shop.worker(handle, share=share, concurrency=Tasks(9)) as worker:
+        running = asyncio.create_task(worker.run(until=lambda now: now.done == 6))
+        plan = await shop.admin.plan_purge(await shop.state(waiting=5, workers=1), ["waiting"])
+        start.set()
+        await shop.state(waiting=2)
+        await shop.send(b"long")
+        await shop.state(waiting=3)
+        assert await shop.carry_out(plan) == ({"waiting": 2}, True)
+        end.set()
+        await running
+
+
+async def test_a_purge_counts_neither_resent_nor_later_dead_letters(shop):
+    async def fail(*values: bytes) -> None:
+        await shop.send(*values)
+        async with shop.worker(int, dead_letter_topic=dead) as worker:
+            await worker.run(until=lambda now: now.failed == len(values))
+
+    dead = f"{shop.name}.dead"
+    await fail(b"a", b"b", b"c")
+    plan = await shop.admin.plan_purge(await shop.state(dead=3), ["dead"])
+    await fail(b"later")
+    await DeadLetterTopic(dead, bootstrap_servers=shop.servers).resend(offset=0)
+    assert await shop.carry_out(plan) == ({"dead": 2}, False)
+    assert (await shop.state()).dead == 1
 
 
 async def test_a_purge_refuses_a_topic_that_was_created_again(shop):
@@ -175,7 +211,7 @@ async def test_a_purge_refuses_a_topic_that_was_created_again(shop):
     await shop.send(b"shown")
     [deletion] = (await shop.admin.plan_purge(await shop.state(), ["waiting"])).deletions
     with pytest.raises(ValueError, match="created again"):
-        await shop.admin.purge([deletion._replace(topic_id="ab" * 16)])
+        await shop.admin.purge(await shop.state(), [deletion._replace(topic_id="ab" * 16)], 0)
     assert (await shop.state()).waiting == 1
 
 

@@ -93,7 +93,7 @@ async def test_only_the_named_retry_or_dead_job_runs(mail, admin):
 async def test_a_dead_job_that_is_purged_during_its_retry_is_refused(mail, admin, monkeypatch):
     async def search_and_purge(*arguments) -> None:
         await search(*arguments)
-        await admin.purge((await admin.plan_purge(state, ["dead"])).deletions)
+        await admin.purge(state, (await admin.plan_purge(state, ["dead"])).deletions, now_ms())
 
     mail.errors, search = {"ann": Reject()}, admin.search
     async with working(mail.queue):
@@ -168,7 +168,7 @@ async def test_a_compaction_and_a_purge_keep_pause_and_cancellations(mail, admin
     await mail.queue.acancel((await mail.task.aenqueue("ann")).id)
     await operating.pause(admin, state := await mail.state(), now_ms(), None)
     await ChannelRewrite(mail.name, mail.queue._cluster, Random()).run(admin._require_running())
-    await admin.purge((await admin.plan_purge(state, ["delayed"])).deletions)
+    await admin.purge(state, (await admin.plan_purge(state, ["delayed"])).deletions, now_ms())
     state = await mail.state()
     assert state.is_paused
     assert state.oldest_jobs == ()

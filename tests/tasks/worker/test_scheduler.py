@@ -86,7 +86,9 @@ async def test_a_purge_neither_ends_nor_repeats_a_schedule(hourly, admin):
     while not (state := await admin.describe_queue(group, hourly.now)).schedules:
         await asyncio.sleep(0.02)
     assert state.schedules[0][-2:] == (hourly.now, hourly.now + HOUR)
-    await admin.purge((await admin.plan_purge(state, ["waiting", "delayed", "dead"])).deletions)
+    await admin.purge(
+        state, (await admin.plan_purge(state, ["waiting", "delayed", "dead"])).deletions, now_ms()
+    )
     await hourly.send(hourly.other, 1)
     await hourly.send(hourly.other, 5)
     assert await hourly.sent_until(5) == [5]

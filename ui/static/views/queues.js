@@ -272,9 +272,10 @@ export class QueueView {
       ],
       action: t("delete"),
       submit: async () => {
-        const { moved } = await this.#send("purge", { deletions });
+        const deleted = (await this.#send("purge", { deletions })).counts[kind];
+        const moved = counts[kind] - deleted;
         this.#search.repeat();
-        return moved ? { warnings: [t("purgeMissed", moved)] } : { done: t("purgeResult", kind, counts[kind]) };
+        return moved > 0 ? { warnings: [t("purgeMissed", moved)] } : { done: t("purgeResult", kind, deleted) };
       },
     };
   }
