@@ -55,7 +55,7 @@ class Coordinator(ABC, Generic[ShardT]):
         self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
         """The next run of each of these functions."""
         self._background = parts.background
-        self._confirm_leadership = parts.confirm_leadership
+        self._confirmations = parts.confirmations
         self._sweeps: dict[object, asyncio.Task[None] | None] = {}
         """The last task of `_sweep`, by its function."""
 
@@ -103,7 +103,7 @@ class Coordinator(ABC, Generic[ShardT]):
         if isinstance(shard, ErrorCode):
             done(shard)
             return
-        self._confirm_leadership(
+        self._confirmations.confirm(
             [shard.partition], lambda leads: done(result if leads else ErrorCode.NOT_COORDINATOR)
         )
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import field
 from functools import partial
 from random import Random
@@ -13,8 +13,8 @@ from ...protocol.lazy_dataclass import dataclass
 from ...transport.connector import Connector
 from ..config.addresses import peer_listener
 from ..config.broker import BrokerConfig
+from ..replica.lease.confirmation import Confirmations
 from ..replica.manager import ReplicaManager
-from ..replica.partition import Partition
 from ..runtime.process import ExpirationClock, WallClock
 from ..runtime.steps import Background
 
@@ -34,6 +34,7 @@ class NodeParts:
     group_config: Callable[[str], "GroupConfig"]
     """Returns the current options of a group by its id."""
     replicas: ReplicaManager
+    confirmations: Confirmations
     clock: WallClock
     expiration_clock: ExpirationClock
     random: Random
@@ -71,18 +72,6 @@ class NodeParts:
                 self.config.node_id, address_of, self.loop, self.connector, registered=brokers
             )
         return self._brokers
-
-    def confirm_leadership(
-        self, partitions: Collection[Partition], done: Callable[[bool], None]
-    ) -> None:
-        """Call `done` with whether this node certainly leads these partitions; maybe at once."""
-        leads_all = all(each.is_leader for each in partitions)
-        if not leads_all or not any(each.may_have_successor for each in partitions):
-            done(leads_all)
-            return
-        from ..replica.lease.confirmation import confirm_leadership  # A single node never needs it.
-
-        confirm_leadership(self.config.node_id, partitions, self.image, self.brokers, done)
 
     def metadata_changed(self) -> None:
         """Count the change, and end the requests to brokers that have lost their partitions."""

@@ -183,7 +183,7 @@ class Fetch:
         elif unconfirmed := self._reader.unconfirmed:
             self._is_reading = True
             self.park(MAX_WAIT_MS)
-            self._context.coordinators.parts.confirm_leadership(unconfirmed, self._after_confirming)
+            self._context.confirmations.confirm(unconfirmed, self._after_confirming)
         elif self.must_wait:
             self.park(min(self._request.max_wait_ms, MAX_WAIT_MS))
         else:

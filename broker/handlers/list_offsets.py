@@ -103,7 +103,7 @@ async def _unconfirmed(request: ListOffsetsRequest, context: Context) -> Collect
         if (partition := context.replicas.find(topic.name, wanted.partition_index))
         if partition.is_leader
     }
-    return () if await outcome(partial(context.coordinators.parts.confirm_leadership, led)) else led
+    return () if await outcome(partial(context.confirmations.confirm, led)) else led
 
 
 async def _wait_for_flushes(request: ListOffsetsRequest, replicas: ReplicaManager) -> None:

@@ -91,12 +91,7 @@ async def _confirm_and_fetch(
     errors: dict[str, ErrorCode] = {}
     for group_id in [each.group_id for each in request.groups] or [request.group_id]:
         confirm = partial(context.groups.confirm, group_id, result=ErrorCode.NONE)
-        error = await outcome(confirm)
-        if error and not isinstance(context.groups.find(group_id), ErrorCode):
-            # Perhaps only a follower has failed. After NOT_COORDINATOR, librdkafka would never
-            # ask again, and not read its partitions.
-            error = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
-        errors[group_id] = error
+        errors[group_id] = await outcome(confirm)
     return await finish(_fetch(exchange, request, context, errors))
 
 

@@ -38,7 +38,7 @@ async def handle(
         if isinstance(partition := look_up(topic.topic, wanted.partition, context), Partition)
         if partition.is_leader and wanted.leader_epoch > partition.leader_epoch
     }
-    leads = await outcome(partial(context.coordinators.parts.confirm_leadership, behind))
+    leads = await outcome(partial(context.confirmations.confirm, behind))
     unconfirmed = () if leads else behind
     return OffsetForLeaderEpochResponse(
         topics=[

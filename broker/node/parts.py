@@ -61,6 +61,7 @@ from ..raft.timeouts import Timeouts
 from ..replica.fetch_sessions import FetchSessions
 from ..replica.housekeeping import Housekeeping
 from ..replica.implicit_sessions import ImplicitSessions
+from ..replica.lease.confirmation import Confirmations
 from ..replica.manager import ReplicaManager
 from ..replica.movements import WatchedPartitions
 from ..replica.problems import report_storage
@@ -181,6 +182,7 @@ class Parts:
         if self.is_complete:
             await self.replica_host.stop()
             await self.housekeeping.stop()
+            self.confirmations.stop()
             await self.coordinators.stop()
             if is_clean:
                 await self.replicas.flush_all()
@@ -302,6 +304,7 @@ class Parts:
             lambda: live.config, files, replicas, store, self._node.expiration_clock
         )
         self.housekeeping.verify_node = self._verify_own_files
+        self.confirmations = self._new_confirmations()
         self.coordinators = self._new_coordinators()
         self.replica_host = ReplicaHost(
             node_id,
@@ -332,6 +335,14 @@ class Parts:
             log.warning("wrote %s again, which was damaged, missing or outdated", path)
             self.store.rebuilt_files += 1
 
+    def _new_confirmations(self) -> Confirmations:
+        node_id, image = self.config.node_id, self.controller.image
+        confirmations = Confirmations(
+            node_id, image, lambda: self.coordinators.parts.brokers, self._loop
+        )
+        self.replicas.on_role_change = confirmations.roles_changed
+        return confirmations
+
     def _new_coordinators(self) -> Coordinators:
         parts = NodeParts(
             connector=self.connector,
@@ -339,6 +350,7 @@ class Parts:
             image=self.controller.image,
             group_config=self.live.of_group,
             replicas=self.replicas,
+            confirmations=self.confirmations,
             clock=self.clock,
             expiration_clock=self._node.expiration_clock,
             random=self._node.random,
@@ -439,6 +451,7 @@ class Parts:
             controller=self.controller,
             producer_ids=self._producer_ids,
             replicas=self.replicas,
+            confirmations=self.confirmations,
             store=self.store,
             housekeeping=self.housekeeping,
             fetch_sessions=FetchSessions(slots, self._node.random),

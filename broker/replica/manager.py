@@ -122,6 +122,8 @@ class ReplicaManager:
         """Called whenever new damage is found in a replica, perhaps during a request."""
         self.on_suspended: Callable[[], None] = lambda: None
         """Called when this broker stops leading its partitions, because it has no lease."""
+        self.on_role_change: Callable[[], None] = lambda: None
+        """Called when the leader or the ISR of a partition has changed, or it was removed."""
         self.before_append: Callable[[memoryview], None] | None = None
         """A hook for the test kit: called with each batch before it is appended, and may change
         it."""
@@ -432,6 +434,7 @@ class ReplicaManager:
         self._advance(partition)
         self.moved(partition)
         self._notify_followers(partition)
+        self.on_role_change()
 
     def follower_fetched(
         self, partition: Partition, replica_id: int, broker_epoch: int, fetch_offset: int
@@ -517,6 +520,7 @@ class ReplicaManager:
             self._dirty.pop(partition, None)
             self.moved(partition)
             self._notify_followers(partition)
+            self.on_role_change()
         return partition
 
     def damaged(self) -> list[TopicPartition]:

@@ -32,6 +32,7 @@ RECORDS = Scheduling(sys.maxsize, is_pipelined=True, memory_factor=1)
 """As PIPELINED, for requests of any size: most of their bytes are records, which stay encoded."""
 
 LOCAL, FORWARDED = False, True
+UNCONFIRMED, CONFIRMED = False, True
 
 
 class Api(NamedTuple):
@@ -45,6 +46,10 @@ class Api(NamedTuple):
     scheduling: Scheduling
     is_forwarded: bool
     """FORWARDED if only the active controller can handle the API, see `forwarding.py`."""
+    is_confirmed: bool
+    """CONFIRMED if a response from a former leader or coordinator could make a client skip or
+    repeat records, leave its group or abort. The handler must then rule out a successor, see
+    `replica/lease/confirmation.py`. A response that follows a replicated write needs no more."""
     chapter: int
     """The chapter of the tutorials that adds the API."""
     requires: Permissions

@@ -13,6 +13,7 @@ from ..metadata.live_config import LiveConfig
 from ..replica.fetch_sessions import FetchSessions
 from ..replica.housekeeping import Housekeeping
 from ..replica.implicit_sessions import ImplicitSessions
+from ..replica.lease.confirmation import Confirmations
 from ..replica.manager import ReplicaManager
 from ..replica.store import PartitionStore
 from ..runtime.process import WallClock
@@ -35,6 +36,7 @@ class Context:
     controller: Controller
     producer_ids: ProducerIds
     replicas: ReplicaManager
+    confirmations: Confirmations
     store: PartitionStore
     housekeeping: Housekeeping
     fetch_sessions: FetchSessions

@@ -13,7 +13,7 @@ Only the controller ends a suspension. Kafka has no lease: its leaders serve unt
 successor.
 
 state          these three states, and the timer between them
-rules          how long the followers extend a lease, and what shows a successor
-extension      collects the facts for those rules
+rules          how long an extension lasts, what shows a successor, and what rules one out
+extension      extends the lease, and ends the extension if there is a successor
 confirmation   rules out a successor, before a response that a client cannot undo
 """

@@ -7,71 +7,134 @@ that an offset does not exist, that a group has committed nothing, or that a tra
 open. Clients then reset, rewind or abort. This applies to a coordinator too, which is the leader of
 a partition of an internal topic.
 
-So before such a response, the leader requests the metadata of the replicas that must know of a
-successor:
+So before such a response, the leader requests the metadata of other replicas, and
+`rules.awaited_replicas` decides. If there is a successor, the client gets a retriable error, and
+looks for the leader again. The table in `requests/routes.py` says which APIs do this.
 
-- Its in-sync followers. The first successor is usually one of them, and knows of its own election
-  before it accepts a write.
-- All running replicas, if the ISR is smaller than min.insync.replicas. The successor may then be an
-  eligible leader replica (KIP-966), even one that the leader believes to be down. But that commits
-  nothing until other replicas follow it.
-
-If none of them knows a successor, the leader's state was current when it began to ask. This needs
-no clock and no controller. If one does, or gives no response, the client gets a retriable error,
-and looks for the leader again. A successor goes unnoticed only after an unclean election, or if it
-and all its in-sync followers were down when the leader was cut off.
-
-This costs a round trip, and a silent follower delays it as long as a write. So records, successful
+This costs a round trip, and a failed follower delays it as long as a write. So records, successful
 heartbeats, the end offsets for read_uncommitted and the queries of admin tools are not confirmed:
 at worst they are a few seconds old.
 """
 
+import asyncio
 from collections.abc import Callable, Collection
 from functools import partial
+from typing import TYPE_CHECKING
 
 from ....protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 from ...metadata.image import Image
-from ...peers.brokers import Brokers
 from ..partition import Partition
-from .rules import shows_successor
+from .rules import Leadership, awaited_replicas
+
+if TYPE_CHECKING:
+    from ...peers.brokers import Brokers
+
+RETRY_S = 0.2
+MAX_WAIT_S = 25
+"""Ends the wait for a follower that stays in the ISR, but that the leader cannot reach. Most
+clients wait 30 s for a response."""
 
 
-def confirm_leadership(
-    node_id: int,
-    partitions: Collection[Partition],
-    image: Image,
-    brokers: Brokers,
-    done: Callable[[bool], None],
-) -> None:
-    """Call `done` with whether the followers confirm that this node leads all these partitions."""
-    epochs = {(each.topic_id, each.index): each.leader_epoch for each in partitions}
-    topics = [MetadataRequestTopic(name=name) for name in sorted({e.topic for e in partitions})]
-    request = MetadataRequest(topics=topics, allow_auto_topic_creation=False)
-    waiting = {follower for each in partitions for follower in each.in_sync_followers}
-    waiting.update(*(filter(image.is_alive, e.replicas) for e in partitions if e.elections.elr))
-    waiting.discard(node_id)
-    if not waiting:
-        done(True)
+class _Wait:
+    """One confirmation in progress."""
 
-    def is_awaited(follower: int) -> bool:
-        # The image, because the partitions learn of a change only after this call.
-        found = ((image.topics.get(each.topic), each) for each in partitions if each.is_leader)
-        states = (topic.partitions.get(each.index) for topic, each in found if topic)
-        led = (each for each in states if each and each.leader == node_id)
-        return image.is_alive(follower) and any(follower in each.isr or each.elr for each in led)
-
-    def answered(follower: int, response: MetadataResponse | None) -> None:
-        if not waiting:
-            return
-        if response is None or shows_successor(response, node_id, epochs):
-            waiting.clear()
-            done(False)
-            return
-        waiting.remove(follower)
-        if not waiting:
-            done(True)
-
-    for each in sorted(waiting):
-        brokers.send(
-            each, request, MetadataResponse, partial(answered, each), partial(is_awaited, each)
+    def __init__(self, partitions: Collection[Partition], done: Callable[[bool], None]) -> None:
+        self.epochs = {each: each.leader_epoch for each in partitions}
+        self.done = done
+        names = sorted({each.topic for each in partitions})
+        self.request = MetadataRequest(
+            topics=[MetadataRequestTopic(name=name) for name in names],
+            allow_auto_topic_creation=False,
         )
+        self.responses: dict[int, MetadataResponse] = {}
+        self.asked: set[int] = set()
+        """The replicas that are not to be asked now: a request or a pause is in progress."""
+
+    def leaderships(self) -> list[Leadership]:
+        """Return the present state of the partitions, for the rule."""
+        return [
+            Leadership(
+                (each.topic_id, each.index),
+                epoch,
+                each.is_leader and each.leader_epoch == epoch,
+                each.in_sync_followers,
+                each.replicas,
+                each.elections.elr,
+            )
+            for each, epoch in self.epochs.items()
+        ]
+
+
+class Confirmations:
+    """The confirmations of one node; `brokers` is called only if there is a replica to ask."""
+
+    def __init__(
+        self,
+        node_id: int,
+        image: Image,
+        brokers: Callable[[], "Brokers"],
+        loop: asyncio.AbstractEventLoop,
+    ) -> None:
+        self._node_id = node_id
+        self._image = image
+        self._brokers = brokers
+        self._loop = loop
+        self._waits: dict[_Wait, asyncio.TimerHandle] = {}
+        """The confirmations in progress, each with the timer that ends it."""
+        self._is_review_due = False
+
+    def confirm(self, partitions: Collection[Partition], done: Callable[[bool], None]) -> None:
+        """Call `done` with whether this node certainly leads these partitions; maybe at once."""
+        if not any(each.may_have_successor for each in partitions):
+            done(all(each.is_leader for each in partitions))
+            return
+        wait = _Wait(partitions, done)
+        self._waits[wait] = self._loop.call_later(MAX_WAIT_S, self._end, wait, False)
+        self._review(wait)
+
+    def roles_changed(self) -> None:
+        """Apply the rule again, once for all changes of leaders and ISRs in this event."""
+        if self._waits and not self._is_review_due:
+            self._is_review_due = True
+            self._loop.call_soon(self._review_all)
+
+    def stop(self) -> None:
+        """Fail the confirmations in progress."""
+        for wait in list(self._waits):
+            self._end(wait, leads=False)
+
+    def _review_all(self) -> None:
+        self._is_review_due = False
+        for wait in list(self._waits):
+            self._review(wait)
+
+    def _review(self, wait: _Wait) -> None:
+        """End a confirmation if it is decided, and otherwise ask the replicas that it waits for."""
+        if wait not in self._waits:
+            return
+        is_alive = self._image.is_alive
+        awaited = awaited_replicas(self._node_id, wait.leaderships(), is_alive, wait.responses)
+        if not awaited:
+            self._end(wait, leads=awaited is not None)
+            return
+        for replica in sorted(awaited - wait.asked):
+            wait.asked.add(replica)
+            answered, is_useful = partial(self._answered, wait, replica), partial(is_alive, replica)
+            self._brokers().send(replica, wait.request, MetadataResponse, answered, is_useful)
+
+    def _answered(self, wait: _Wait, replica: int, response: MetadataResponse | None) -> None:
+        if response is not None:
+            wait.responses[replica] = response
+        self._review(wait)
+        if wait in self._waits:
+            self._loop.call_later(RETRY_S, self._ask_again, wait, replica)
+
+    def _ask_again(self, wait: _Wait, replica: int) -> None:
+        """End the pause; `_review` sends a request only if the rule still waits for the replica."""
+        wait.asked.remove(replica)
+        self._review(wait)
+
+    def _end(self, wait: _Wait, leads: bool) -> None:
+        if (timer := self._waits.pop(wait, None)) is not None:
+            timer.cancel()
+            wait.done(leads)

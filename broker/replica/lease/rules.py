@@ -1,10 +1,27 @@
-"""How long the followers extend a lease, and what ends an extension early. PURE."""
+"""How long the followers extend a lease, what shows a successor, and what rules one out. PURE."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from math import inf
+from typing import NamedTuple
 
 from ....protocol.api.metadata import MetadataResponse
 from ...raft.voters import majority_of
+
+
+class Leadership(NamedTuple):
+    """A partition whose leader is to be confirmed."""
+
+    key: tuple[bytes, int]
+    """The topic id and the index."""
+    leader_epoch: int
+    """The epoch at the start of the confirmation."""
+    is_held: bool
+    """Whether this broker still serves the partition in that epoch."""
+    in_sync_followers: Collection[int]
+    """The other brokers in the maximal ISR, which includes those that are about to join."""
+    replicas: Collection[int]
+    elr: Collection[int]
+    """The eligible leader replicas (KIP-966)."""
 
 
 def extended_until_ms(
@@ -47,8 +64,52 @@ def shows_successor(
     `leader_epochs` has the partitions that this broker leads, by topic id and index. An older epoch
     or an unknown topic proves nothing, because the follower's metadata may be behind.
     """
-    is_fenced = all(each.node_id != node_id for each in metadata.brokers)
-    return is_fenced or any(
+    return _is_fenced(metadata, node_id) or _has_later_leader(metadata, node_id, leader_epochs)
+
+
+def awaited_replicas(
+    node_id: int,
+    partitions: Collection[Leadership],
+    is_alive: Callable[[int], bool],
+    responses: Mapping[int, MetadataResponse],
+) -> set[int] | None:
+    """Return the replicas that have yet to confirm this leader; None if it has lost a partition.
+
+    `responses` has the metadata of the replicas that have responded since the confirmation began.
+    An empty set means that the leader's state was current at that time. This needs no clock and no
+    controller. A successor goes unnoticed only after an unclean election, or if it and all its
+    in-sync followers were down when the leader was cut off.
+    """
+    if not all(each.is_held for each in partitions):
+        return None
+    epochs = {each.key: each.leader_epoch for each in partitions}
+    if any(_has_later_leader(each, node_id, epochs) for each in responses.values()):
+        return None
+    needed: set[int] = set()
+    for each in partitions:
+        # The first successor is usually one of these, and knows of its own election before it
+        # accepts a write. Any of them may be the one, so a majority is not enough.
+        needed.update(each.in_sync_followers)
+        # Below min.insync.replicas, it may also be an eligible leader replica, even one that seems
+        # to be down. But that commits nothing until other replicas follow it.
+        if each.elr:
+            needed.update(filter(is_alive, each.replicas))
+    # A replica that lists the leader as fenced may be ahead of it, or may not have heard of its
+    # return yet. Like a missing response, that proves nothing, and many clients would pass an error
+    # on to the application. So the leader waits, as it does for a write: until the replica agrees
+    # or leaves the ISR, or until the lease ends.
+    agreeing = {replica for replica, each in responses.items() if not _is_fenced(each, node_id)}
+    return needed - agreeing - {node_id}
+
+
+def _is_fenced(metadata: MetadataResponse, node_id: int) -> bool:
+    return all(each.node_id != node_id for each in metadata.brokers)
+
+
+def _has_later_leader(
+    metadata: MetadataResponse, node_id: int, leader_epochs: Mapping[tuple[bytes, int], int]
+) -> bool:
+    return any(
         each.leader_epoch > leader_epochs.get((topic.topic_id, each.partition_index), inf)
         for topic in metadata.topics
         for each in topic.partitions

@@ -8,7 +8,7 @@ import pytest
 
 from minikafka.broker import handlers
 from minikafka.broker.requests import routes
-from minikafka.broker.requests.api import FORWARDED, IN_TURN, Api
+from minikafka.broker.requests.api import FORWARDED, IN_TURN, UNCONFIRMED, Api
 from minikafka.broker.requests.permissions import ANYONE
 from minikafka.cli.inspect.api import list_row
 from minikafka.protocol import api as messages
@@ -34,7 +34,7 @@ HANDLER = """from ...protocol.api.envelope import EnvelopeResponse
 def handle(exchange, request, context):
     return EnvelopeResponse(total=request.addend + context.config.node_id)
 """
-ROW = Api("envelope", (0, 0), IN_TURN, FORWARDED, 9, ANYONE)
+ROW = Api("envelope", (0, 0), IN_TURN, FORWARDED, UNCONFIRMED, 9, ANYONE)
 
 
 @pytest.fixture
