@@ -8,6 +8,14 @@ names itself, and must have its current epoch (KIP-848).
 The offsets of a former coordinator would make a consumer repeat or skip records. So if a request
 names partitions, as consumers do, or asks for stable offsets, the coordinator first confirms that
 it has no successor. Tools that list all offsets of a group do not wait for that.
+
+Two clients misread Kafka's response of a node that does not coordinate the group, or is loading it:
+
+- aiokafka reads only the errors of partitions. Without one, it concludes that nothing is committed,
+  and skips its backlog. So the versions with one group repeat the error in each partition, or in a
+  placeholder if the request names none.
+- After NOT_COORDINATOR, librdkafka's consumer never asks again, and so reads nothing. Its admin
+  client crashes (librdkafka issue 5040). Both cope with a closed connection, so they get that.
 """
 
 from collections.abc import Collection, Coroutine, Iterator, Mapping, Sequence
@@ -27,6 +35,7 @@ from ...protocol.api.offset_fetch import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import NO_EPOCH, ZERO_UUID
+from ..config.options import shown
 from ..group.kind import Identity
 from ..group.offsets import CommittedOffset, Offsets
 from ..log.topic_partition import TopicPartition
@@ -43,6 +52,8 @@ FIRST_VERSION_WITH_GROUPS = 8
 FIRST_VERSION_WITH_TOP_ERROR = 2
 FIRST_VERSION_BY_ID = 10
 NOTHING = CommittedOffset(NO_OFFSET, NO_EPOCH, "", 0)
+PLACEHOLDER = "", (-1,)
+"""A topic and its partitions that cannot exist, to carry the error of a group."""
 
 
 class RequestedTopic(NamedTuple):
@@ -102,7 +113,6 @@ def _fetch(
     errors: Mapping[str, ErrorCode],
 ) -> Steps[OffsetFetchResponse]:
     """Read the offsets of the groups, except for those that have an error in `errors`."""
-    access = exchange.session.access
     if exchange.version >= FIRST_VERSION_WITH_GROUPS:
         response = OffsetFetchResponse()
         for wanted in request.groups:
@@ -111,24 +121,20 @@ def _fetch(
             yield 1 + sum(len(topic.partitions) for topic in group.topics)
         return response
     error, found = _find(
-        request.group_id, Identity(""), request.require_stable, access, context, errors
+        request.group_id, Identity(""), request.require_stable, exchange, context, errors
     )
     topics = request.topics
     if topics is None:
-        asked = found.by_topic()
+        asked = [PLACEHOLDER] if error else found.by_topic()
     else:
         asked = [(topic.name, topic.partition_indexes) for topic in topics]
-    per_partition = error if exchange.version < FIRST_VERSION_WITH_TOP_ERROR else ErrorCode.NONE
-    if error and not per_partition:
-        asked = []
     return OffsetFetchResponse(
         error_code=error if exchange.version >= FIRST_VERSION_WITH_TOP_ERROR else ErrorCode.NONE,
         topics=[
             OffsetFetchResponseTopic(
                 name=name,
                 partitions=[
-                    _old_partition(index, *found.read(name, index), per_partition)
-                    for index in partitions
+                    _old_partition(index, *found.read(name, index), error) for index in partitions
                 ],
             )
             for name, partitions in asked
@@ -140,11 +146,14 @@ def _find(
     group_id: str,
     sender: Identity,
     require_stable: bool,
-    access: Access,
+    exchange: Exchange,
     context: Context,
     errors: Mapping[str, ErrorCode],
 ) -> tuple[ErrorCode, GroupOffsets]:
+    access = exchange.session.access
     found = errors.get(group_id) or context.groups.find(group_id)
+    if found is ErrorCode.NOT_COORDINATOR and exchange.session.is_librdkafka:
+        exchange.close(f"this broker does not coordinate the group {shown(group_id)}")
     if isinstance(found, ErrorCode):
         return found, GroupOffsets(Offsets(), access)
     if found is not None and (error := found.group.check_fetch(sender)):
@@ -175,9 +184,7 @@ def _fetch_group(
     errors: Mapping[str, ErrorCode],
 ) -> OffsetFetchResponseGroup:
     sender = Identity(group.member_id or "", None, group.member_epoch)
-    error, found = _find(
-        group.group_id, sender, require_stable, exchange.session.access, context, errors
-    )
+    error, found = _find(group.group_id, sender, require_stable, exchange, context, errors)
     if error:
         return OffsetFetchResponseGroup(group_id=group.group_id, topics=[], error_code=error)
     return OffsetFetchResponseGroup(

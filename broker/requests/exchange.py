@@ -74,6 +74,11 @@ class Session:
     member: tuple[str, str] | None = None
     """The group id and member id in the latest heartbeat of a consumer group or share group."""
 
+    @property
+    def is_librdkafka(self) -> bool:
+        """Whether the software is librdkafka, as far as its name shows; some bindings change it."""
+        return "rdkafka" in self.software or self.software.startswith("confluent-kafka")
+
 
 class Origin(Protocol):
     """`network/connection.py::Connection` or `forwarding.py::ForwardingBroker`."""

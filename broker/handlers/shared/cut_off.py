@@ -24,12 +24,6 @@ def likely_leader(partition: PartitionImage, exchange: Exchange, context: Contex
     """Return the leader to name to this client: the known one, or this broker's successor."""
     leader = partition.leader
     is_cut_off = context.replicas.lease.is_suspended and not context.controller.has_leader
-    if is_cut_off and leader == context.config.node_id and _is_librdkafka(exchange):
+    if is_cut_off and leader == context.config.node_id and exchange.session.is_librdkafka:
         return next((each for each in partition.isr if each != leader), leader)
     return leader
-
-
-def _is_librdkafka(exchange: Exchange) -> bool:
-    """Recognize it by the name of the client's software (KIP-511), which some bindings change."""
-    software = exchange.session.software
-    return "rdkafka" in software or software.startswith("confluent-kafka")

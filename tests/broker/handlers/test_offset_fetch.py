@@ -13,8 +13,12 @@ from minikafka.protocol.api.offset_fetch import (
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
 
+from ...support.parts import parts_of
 from ..in_process import ServedNode
 from .group_member import GROUP, RawMember
+from .test_cut_off import connect
+
+NOT_COORDINATOR, LOADING = ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
 
 async def commit(node: ServedNode) -> bytes:
@@ -91,12 +95,65 @@ async def test_topics_have_ids_from_version_10_on(node: ServedNode) -> None:
     ]
 
 
-@pytest.mark.parametrize("version", [1, 2])
-async def test_without_a_coordinator_each_version_has_the_error_in_its_place(
-    node: ServedNode, version: int
+def refuse(node: ServedNode, error: ErrorCode) -> None:
+    """Let the coordinator of the group be loading, or be replaced."""
+    shard = parts_of(node.node).coordinators.groups.start()._shard_of(GROUP)
+    shard.is_loaded = error is not LOADING
+    shard.partition.suspend(error is NOT_COORDINATOR)
+
+
+def request_of(version: int, *, is_named: bool) -> OffsetFetchRequest:
+    wanted = {"name": "orders", "partition_indexes": [0, 1]}
+    if version < 8:
+        topics = [OffsetFetchRequestTopic(**wanted)] if is_named else None
+        return OffsetFetchRequest(group_id=GROUP, topics=topics)
+    topics = [OffsetFetchRequestTopics(**wanted)] if is_named else None
+    return OffsetFetchRequest(groups=[OffsetFetchRequestGroup(group_id=GROUP, topics=topics)])
+
+
+def errors_of(topics: list[Any]) -> list[tuple[str, int, int]]:
+    return [
+        (t.name, each.partition_index, each.error_code) for t in topics for each in t.partitions
+    ]
+
+
+@pytest.mark.parametrize("error", [NOT_COORDINATOR, LOADING])
+async def test_up_to_version_7_a_partition_has_the_error_of_the_group(
+    node: ServedNode, error: ErrorCode
 ) -> None:
-    wanted = [OffsetFetchRequestTopic(name="orders", partition_indexes=[0])]
-    answer = await node.call(OffsetFetchRequest(group_id=GROUP, topics=wanted), version)
-    codes = [partition.error_code for topic in answer.topics for partition in topic.partitions]
-    expected = ErrorCode.NOT_COORDINATOR
-    assert (answer.error_code, codes) == ((0, [expected]) if version == 1 else (expected, []))
+    """Otherwise aiokafka concludes that the group has no offsets."""
+    await commit(node)
+    refuse(node, error)
+    for version in range(1, 8):
+        answer = await node.call(request_of(version, is_named=True), version)
+        assert answer.error_code == (error if version > 1 else ErrorCode.NONE)
+        assert errors_of(answer.topics) == [("orders", 0, error), ("orders", 1, error)]
+    for version in range(2, 8):
+        answer = await node.call(request_of(version, is_named=False), version)
+        assert (answer.error_code, errors_of(answer.topics)) == (error, [("", -1, error)])
+
+
+@pytest.mark.parametrize(
+    ("software", "error"),
+    [("apache-kafka-java", NOT_COORDINATOR), ("minikafka", LOADING), ("librdkafka", LOADING)],
+)
+async def test_from_version_8_on_only_the_group_has_its_error(
+    node: ServedNode, software: str, error: ErrorCode
+) -> None:
+    await commit(node)
+    refuse(node, error)
+    client = await connect(node, software)
+    (group,) = (await client.call(request_of(9, is_named=True), 9)).groups
+    assert (group.error_code, group.topics) == (error, [])
+
+
+@pytest.mark.parametrize("is_named", [False, True])
+@pytest.mark.parametrize("version", [7, 9])
+async def test_librdkafka_gets_a_closed_connection_in_place_of_not_coordinator(
+    node: ServedNode, version: int, is_named: bool
+) -> None:
+    await commit(node)
+    refuse(node, NOT_COORDINATOR)
+    client = await connect(node, "confluent-kafka-python")
+    client.send(request_of(version, is_named=is_named), version)
+    assert await client.closed_by_peer() == b""
