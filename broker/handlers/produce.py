@@ -127,13 +127,13 @@ def _append_batches(
                 found = find_topic(context.controller.image, topic.name, topic.topic_id)
             partition = find_replica(found, data.index, replicas)
             if isinstance(partition, Unserved):
-                note_rejected(topic, data, context)
-                unserved = AppendResult(partition.error_code, partition.message)
-                results.append((data.index, None, refused or unserved))
+                problem = refused or AppendResult(partition.error_code, partition.message)
+                note_rejected(topic, data, problem.error_code, context)
+                results.append((data.index, None, problem))
                 continue
             problem = refused or _refuse_partition(exchange.version, request, data, partition)
             if problem is not None:
-                note_rejected(topic, data, context)
+                note_rejected(topic, data, problem.error_code, context)
                 results.append((data.index, None, problem))
                 continue
             batch = cast(memoryview, data.records)
@@ -161,7 +161,7 @@ def _may_pause(request: ProduceRequest, context: Context) -> bool:
 
 
 def note_rejected(
-    topic: ProduceRequestTopic, data: ProduceRequestPartition, context: Context
+    topic: ProduceRequestTopic, data: ProduceRequestPartition, error: ErrorCode, context: Context
 ) -> None:
     """Report a batch that is rejected before it reaches its partition; see `producers.py`."""
     replicas = context.replicas
@@ -169,7 +169,7 @@ def note_rejected(
     partition = find_replica(found, data.index, replicas)
     topic_key = (topic.name or topic.topic_id) if isinstance(found, ErrorCode) else found.topic_id
     target = partition if isinstance(partition, Partition) else (topic_key, data.index)
-    replicas.note_rejected(target, data.records or b"")
+    replicas.note_rejected(target, data.records or b"", error)
 
 
 def _begins_transaction(exchange: Exchange, request: ProduceRequest, context: Context) -> bool:

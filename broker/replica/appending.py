@@ -73,18 +73,24 @@ def append(
         if isinstance(outcome, SentBatch):
             return _duplicate(partition, outcome)
         if outcome:
-            message = (
-                f"{partition}: producer {header.producer_id} with epoch {header.producer_epoch} "
-                f"sent sequence {header.base_sequence}: {outcome.message}"
-            )
-            if header.is_transactional and partition.producers.follows_rejected(header):
-                outcome = ErrorCode.NOT_ENOUGH_REPLICAS  # Otherwise librdkafka would abort.
-            return AppendResult(outcome, message)
+            return _refuse_sequence(partition, header, outcome)
     if partition.codec is not None and partition.codec != header.compression:
         return _stage_recompressed(partition, batch, header, partition.codec, now_ms)
     if header.compression == CompressionType.lz4 and has_linked_blocks(batch[HEADER_BYTES:]):
         return _stage_recompressed(partition, batch, header, header.compression, now_ms)
     return _stage(partition, batch, header, now_ms)
+
+
+def _refuse_sequence(partition: Partition, header: BatchHeader, error: ErrorCode) -> AppendResult:
+    reason = error.message
+    if error is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER and partition.producers.defer(header):
+        # All producers retry after this error, and know from it that the batch is not stored.
+        error, reason = ErrorCode.NOT_ENOUGH_REPLICAS, "an earlier batch has to be sent again first"
+    message = (
+        f"{partition}: producer {header.producer_id} with epoch {header.producer_epoch} "
+        f"sent sequence {header.base_sequence}: {reason}"
+    )
+    return AppendResult(error, message)
 
 
 def _knows_all_producers(partition: Partition) -> bool:

@@ -70,6 +70,13 @@ class Unserved(NamedTuple):
     is_damaged: bool = False
 
 
+class _EarlyBatch(NamedTuple):
+    partition: Hashable
+    header: BatchHeader
+    error: ErrorCode
+    rejected_ms: int
+
+
 class Faults:
     """What is wrong with the replicas of a node, for the controller and for metrics."""
 
@@ -138,9 +145,9 @@ class ReplicaManager:
         self.former_counters = PartitionCounters()
         """The totals of partitions that this node no longer has."""
         self._refusals = RefusalLog(loop.time)
-        self._early_batches = deque[tuple[Hashable, BatchHeader, int]](maxlen=MAX_EARLY_BATCHES)
+        self._early_batches = deque[_EarlyBatch](maxlen=MAX_EARLY_BATCHES)
         """The latest batches of idempotent producers that were rejected because their partition was
-        not open: (partition, header, time in ms). See `note_rejected`."""
+        not open. See `note_rejected`."""
         self.files = files
         self._loop = loop
         self._clock = clock or WallClock()
@@ -189,12 +196,14 @@ class ReplicaManager:
         result = appending.append(partition, batch, now_ms, acks)
         self._staged[partition] = None
         if result.error_code:
-            self.note_rejected(partition, batch)
+            self.note_rejected(partition, batch, result.error_code)
         elif acks != appending.ALL_ACKS:
             partition.early_ack_offset = partition.log.log_end_offset
         return result
 
-    def note_rejected(self, target: Partition | tuple[str | bytes, int], batch: Buffer) -> None:
+    def note_rejected(
+        self, target: Partition | tuple[str | bytes, int], batch: Buffer, error: ErrorCode
+    ) -> None:
         """Remember a rejected batch, so that later ones of its producer are not stored before it.
 
         This concerns only idempotent producers. If the partition is not open, `target` is its topic
@@ -205,9 +214,9 @@ class ReplicaManager:
             return
         header = read_header(batch)
         if isinstance(target, Partition):
-            target.producers.note_rejected(header)
+            target.producers.note_rejected(header, error)
         elif header.producer_id >= 0:
-            self._early_batches.append((target, header, self.now_ms()))
+            self._early_batches.append(_EarlyBatch(target, header, error, self.now_ms()))
 
     def will_append(self, partition: Partition) -> None:
         """Call this before appending to a partition directly, without `append`.
@@ -500,11 +509,11 @@ class ReplicaManager:
         partition.log.on_damage = lambda _: self.on_damage(partition)
         partition.log.expected.has_indexes = True
         for early in list(self._early_batches):
-            target, header, rejected_ms = early
+            target, header, error, rejected_ms = early
             if target in (partition.log_name, (partition.topic_id, partition.index)):
                 self._early_batches.remove(early)
                 if self.now_ms() - rejected_ms < EARLY_BATCH_MS:
-                    partition.producers.note_rejected(header)
+                    partition.producers.note_rejected(header, error)
 
     def remove(self, topic: str, index: int) -> Partition | None:
         """Stop serving a partition and return it, None if it is unknown.

@@ -19,6 +19,10 @@ A producer sends batches without waiting for responses. If its first one is reje
 stored, the first can never be stored, and librdkafka reports it as written (KAFKA-15591). So the
 table also has the sequence at which a producer must continue after a rejection: `note_rejected`.
 
+If the rejection is temporary, as on a full disk, the batches behind it must get a temporary error
+too (`defer`). After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka aborts its transaction, or begins a
+new epoch and renumbers the batches of all partitions, even those that another leader has stored.
+
 Five batches are enough, because a producer has at most five in flight per partition (KIP-98). A
 retry may come after a restart, so `snapshot` and `replay` restore this table from disk.
 
@@ -58,6 +62,9 @@ from ...protocol.markers import EPOCH_PER_TRANSACTION, Marker
 from ..log.aborted import AbortedTransaction
 
 WINDOW = 5
+MAX_DEFERRED = 2 * (WINDOW - 1)
+"""The batches that can be in flight behind a rejected one, on a connection and on its predecessor.
+If more arrive, the producer has given up the rejected one, and has to learn of the gap."""
 MAX_PRODUCERS = 10_000
 """Maximum number of idempotent producers per partition, which take about 4 MiB."""
 NO_SEQUENCE = -1
@@ -114,8 +121,8 @@ class FirstSequence(NamedTuple):
 
     epoch: int
     sequence: int
-    is_rejected: bool
-    """Whether the partition has rejected this batch or failed to write it."""
+    deferrals: int
+    """How many more of the later batches get a temporary error; see `Producers.defer`."""
     is_old: bool = False
 
 
@@ -176,40 +183,39 @@ class Producers:
         if has_own_epoch or self._producers.get(producer_id) is known:
             self._admitted[producer_id] = epoch
 
-    def begin_at(
-        self, sequence: int, producer: tuple[int, int], *, is_rejected: bool = False
-    ) -> None:
+    def begin_at(self, sequence: int, producer: tuple[int, int]) -> None:
         """Require that an unknown producer, given as (id, epoch), stores `sequence` first.
 
-        Its later sequences are refused until it has written a batch. If an earlier sequence is
-        already required, that one stays. The requirement lapses at the second call of `expire` from
-        now.
+        Its later sequences are refused until it has written a batch. If this or an earlier sequence
+        is already required, that one stays. The requirement lapses at the second call of `expire`
+        from now.
         """
-        producer_id, epoch = producer
-        entries = self._first_sequences
-        is_fenced = producer_id in entries and epoch < entries[producer_id].epoch
-        if is_fenced or self._find_earlier(sequence, producer):
-            return
-        entries.pop(producer_id, None)
-        entries[producer_id] = FirstSequence(epoch, sequence, is_rejected)
-        if len(entries) > MAX_PRODUCERS:
-            del entries[next(iter(entries))]
+        if not self._find_earlier(sequence + 1, producer):
+            self._require(*producer, sequence, deferrals=0)
 
-    def note_rejected(self, header: BatchHeader) -> None:
+    def note_rejected(self, header: BatchHeader, error: ErrorCode) -> None:
         """Remember a rejected batch, so that later ones of its producer are not stored before it.
 
         This is also done for a known producer, whose state may expire before its next batch
-        arrives.
+        arrives. If the producer will retry after `error`, its later batches are deferred.
         """
         if header.producer_id >= 0 and self.check(header) is ErrorCode.NONE:
-            producer = header.producer_id, header.producer_epoch
-            self.begin_at(header.base_sequence, producer, is_rejected=True)
+            deferrals = MAX_DEFERRED if error.retriable else 0
+            self._require(
+                header.producer_id, header.producer_epoch, header.base_sequence, deferrals
+            )
 
-    def follows_rejected(self, header: BatchHeader) -> bool:
-        """Whether this batch is from an unknown producer that must first resend a rejected one."""
+    def defer(self, header: BatchHeader) -> bool:
+        """Whether a batch is out of order only until its producer repeats a rejected one.
+
+        Each such batch is counted, up to MAX_DEFERRED for each rejection.
+        """
         producer = header.producer_id, header.producer_epoch
         earlier = self._find_earlier(header.base_sequence, producer)
-        return earlier is not None and earlier.is_rejected and producer[0] not in self._producers
+        if earlier is None or not earlier.deferrals:
+            return False
+        self._first_sequences[producer[0]] = earlier._replace(deferrals=earlier.deferrals - 1)
+        return True
 
     def check(self, header: BatchHeader, *, is_new: bool = False) -> SentBatch | ErrorCode:
         """Return the earlier batch that this one repeats, NONE if it is new, or an error.
@@ -288,9 +294,6 @@ class Producers:
 
         Transactions that end below the high watermark are stable from now on.
         """
-        if self._first_sequences:
-            for _, producer_id, _ in self._staged:
-                self._first_sequences.pop(producer_id, None)
         self._staged.clear()
         if self.unstable:
             self._forget_stable(high_watermark)
@@ -301,7 +304,7 @@ class Producers:
         for offset, producer_id, before in reversed(self._staged):
             epoch, batches, _ = self._producers[producer_id]
             if batches and batches[-1].base_offset == offset:  # Otherwise it is a marker.
-                self.begin_at(batches[-1].first_sequence, (producer_id, epoch), is_rejected=True)
+                self._require(producer_id, epoch, batches[-1].first_sequence, MAX_DEFERRED)
             _restore(self._producers, producer_id, before)
             self.unstable.pop(offset, None)
             first_offset = _open_transaction(before)
@@ -387,10 +390,21 @@ class Producers:
     def __len__(self) -> int:
         return len(self._producers)
 
+    def _require(self, producer_id: int, epoch: int, sequence: int, deferrals: int) -> None:
+        """Record the sequence to store next, unless there is an earlier one or a newer epoch."""
+        entries = self._first_sequences
+        is_fenced = producer_id in entries and epoch < entries[producer_id].epoch
+        if is_fenced or self._find_earlier(sequence, (producer_id, epoch)):
+            return
+        entries.pop(producer_id, None)
+        entries[producer_id] = FirstSequence(epoch, sequence, deferrals)
+        if len(entries) > MAX_PRODUCERS:
+            del entries[next(iter(entries))]
+
     def _find_earlier(self, sequence: int, producer: tuple[int, int]) -> FirstSequence | None:
         """Return the sequence that a producer must store before `sequence`; None if there is none.
 
-        That is the one which `begin_at` has recorded for the same epoch, if it is earlier.
+        That is the one which `_require` has recorded for the same epoch, if it is earlier.
         """
         first = self._first_sequences.get(producer[0])
         if first is None or first.epoch != producer[1]:
@@ -409,6 +423,8 @@ class Producers:
                 now_ms,
             ),
         )
+        if self._first_sequences:
+            self._first_sequences.pop(producer_id, None)
         transaction = None
         known = self._producers.pop(producer_id, None)  # An active producer moves to the end.
         if known is not None:

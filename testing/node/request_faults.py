@@ -145,7 +145,7 @@ class ErrorFault(RequestFault):
         if isinstance(message, ProduceRequest):
             for topic in message.topic_data:
                 for data in topic.partition_data:
-                    note_rejected(topic, data, request.context)
+                    note_rejected(topic, data, error, request.context)
         if isinstance(message, ProduceRequest) and message.acks == 0:
             request.exchange.close(f"a produce request with acks=0 failed: {self.error}")
         else:

@@ -37,8 +37,8 @@ STRIDE_OF_ANY = 7
 CHECKED: set[int] = set()
 """Hashes of the crash states that were checked, see `is_new`."""
 
-AFTER_A_REFUSAL = (ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,)
-"""The error for batches that were in flight after a rejected one."""
+AFTER_A_REFUSAL = (ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER)
+"""The errors for batches that were in flight after a rejected one."""
 
 FAULTS = [
     *[(kind, EIO, 0, False) for kind in KINDS],

@@ -130,7 +130,7 @@ class BeginningRequest:
             error = for_client(results[name], ApiKey.PRODUCE, self._exchange.version)
             cause = ErrorCode(results[name]).message  # `error` may stand for other causes too.
             message = f"the transaction coordinator refused {partition}: {cause}"
-            refused.append(_take_out(batch, AppendResult(error, message)))
+            refused.append(self._take_out(batch, AppendResult(error, message)))
         self._context.replicas.settle_soon()
         self._resume(refused)
 
@@ -143,13 +143,15 @@ class BeginningRequest:
         refused: list[RefusedPartition] = []
         for batch in list(_find_first_batches(self._request, self._context)):
             if batch.partition.log_name not in self._first:
-                self._context.replicas.note_rejected(batch.partition, batch.data.records or b"")
-                refused.append(_take_out(batch, AppendResult(ErrorCode.NOT_LEADER_OR_FOLLOWER)))
+                result = AppendResult(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+                refused.append(self._take_out(batch, result))
         return refused
 
-
-def _take_out(batch: FirstBatch, result: AppendResult) -> RefusedPartition:
-    """Remove a batch from its request."""
-    topic = batch.topic
-    topic.partition_data = [each for each in topic.partition_data if each is not batch.data]
-    return topic, batch.data.index, result
+    def _take_out(self, batch: FirstBatch, result: AppendResult) -> RefusedPartition:
+        """Remove a refused batch from its request, and tell its partition."""
+        topic, data = batch.topic, batch.data
+        self._context.replicas.note_rejected(
+            batch.partition, data.records or b"", result.error_code
+        )
+        topic.partition_data = [each for each in topic.partition_data if each is not data]
+        return topic, data.index, result

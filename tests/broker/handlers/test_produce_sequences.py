@@ -16,6 +16,7 @@ from ..replica.unreliable_files import FULL, UnreliableFiles
 PRODUCER_ID = 4000
 FOREVER_MS = 2**62
 OUT_OF_ORDER = ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+DEFERRED = ErrorCode.NOT_ENOUGH_REPLICAS
 
 
 async def sent(
@@ -123,17 +124,56 @@ async def test_no_batch_overtakes_a_rejected_first_one(
         node.partition("orders").suspend(False)
         node.partition("orders").producers.expire(FOREVER_MS)
         second = (first + 1) & MAX_SEQUENCE
-        assert (await sent(node, second))[0] is OUT_OF_ORDER
+        assert (await sent(node, second))[0] is (
+            OUT_OF_ORDER if cause == "old version" else DEFERRED
+        )
         assert await sent(node, first) == (ErrorCode.NONE, 2)
         assert await sent(node, second) == (ErrorCode.NONE, 3)
         node.partition("orders").producers.expire(FOREVER_MS)
         assert await sent(node, second + 1) == (ErrorCode.NONE, 4)
 
 
+@pytest.mark.parametrize("is_new", [False, True])
+@pytest.mark.parametrize("cause", ["no lease", "full disk", "checksum"])
+async def test_the_batches_behind_a_temporary_rejection_get_a_temporary_one(
+    tmp_path: Path, cause: str, is_new: bool
+) -> None:
+    """After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka renumbers the batches of all partitions."""
+    files, first = UnreliableFiles(), 0 if is_new else 1
+    async with serving(tmp_path, files=files) as node:
+        await node.create("orders")
+        if not is_new:
+            await sent(node, 0)
+        batch = batch_of(producer=(PRODUCER_ID, 0, first))
+        batch[-1] ^= cause == "checksum"
+        for _ in range(3):
+            node.partition("orders").suspend(cause == "no lease")
+            files.append_error = FULL if cause == "full disk" else None
+            assert ErrorCode((await node.produce("orders", batch)).error_code).retriable
+            files.append_error = None
+            node.partition("orders").suspend(False)
+            for sequence in range(first + 1, first + 5):
+                assert await sent(node, sequence) == (DEFERRED, -1)
+        for sequence in range(first, first + 5):
+            assert await sent(node, sequence) == (ErrorCode.NONE, sequence)
+        assert (await sent(node, first + 6))[0] is OUT_OF_ORDER
+
+
+async def test_a_producer_that_gives_up_a_rejected_batch_learns_of_the_gap(
+    node: ServedNode,
+) -> None:
+    await node.create("orders")
+    node.partition("orders").suspend(True)
+    assert (await sent(node, 0))[0] is ErrorCode.NOT_LEADER_OR_FOLLOWER
+    node.partition("orders").suspend(False)
+    errors = [(await sent(node, 1))[0] for _ in range(10)]
+    assert errors == [DEFERRED] * 8 + [OUT_OF_ORDER] * 2
+
+
 async def test_no_batch_overtakes_one_that_came_before_its_topic(node: ServedNode) -> None:
     assert (await sent(node, 17))[0] is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     await with_deleted_records(node)
-    assert (await sent(node, 18))[0] is OUT_OF_ORDER
+    assert (await sent(node, 18))[0] is DEFERRED
     assert await sent(node, 17) == (ErrorCode.NONE, 1)
 
 

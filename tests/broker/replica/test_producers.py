@@ -26,6 +26,7 @@ from ..in_process import batch_of
 TEMPLATE = read_header(batch_of())
 
 
+TEMPORARY = ErrorCode.KAFKA_STORAGE_ERROR
 NOW_MS = 1_000
 
 
@@ -61,7 +62,7 @@ def test_an_unknown_producer_may_start_at_any_sequence_unless_it_is_new() -> Non
 def test_a_rejection_counts_for_its_epoch_until_the_second_expiration() -> None:
     producers = Producers()
     for epoch, sequence in ((1, 7), (1, 8), (0, 99)):
-        producers.note_rejected(header_of(1, epoch, sequence))
+        producers.note_rejected(header_of(1, epoch, sequence), TEMPORARY)
     producers.expire(0)
     assert producers.check(header_of(1, 1, 8)) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     assert producers.check(header_of(1, 2, 8)) is ErrorCode.NONE
@@ -75,8 +76,8 @@ def test_the_rejection_of_an_earlier_batch_or_a_newer_epoch_replaces_the_one_bef
     producer_id: int, epoch: int, sequence: int
 ) -> None:
     producers = Producers()
-    producers.note_rejected(header_of(producer_id, 0, 7))
-    producers.note_rejected(header_of(producer_id, epoch, sequence))
+    producers.note_rejected(header_of(producer_id, 0, 7), TEMPORARY)
+    producers.note_rejected(header_of(producer_id, epoch, sequence), TEMPORARY)
     assert producers.check(header_of(producer_id, epoch, sequence)) is ErrorCode.NONE
     following = header_of(producer_id, epoch, sequence + 1)
     assert producers.check(following) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
@@ -84,17 +85,40 @@ def test_the_rejection_of_an_earlier_batch_or_a_newer_epoch_replaces_the_one_bef
 
 def test_a_later_required_sequence_does_not_replace_an_earlier_one() -> None:
     producers = Producers()
-    producers.note_rejected(header_of(1, 0, 7))
-    producers.begin_at(8, (1, 0), is_rejected=True)
+    producers.note_rejected(header_of(1, 0, 7), TEMPORARY)
+    producers.begin_at(8, (1, 0))
     assert producers.check(header_of(1, 0, 8)) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+
+
+def test_a_rejection_in_the_same_write_as_the_batch_before_defers_the_next_one() -> None:
+    producers = Producers()
+    producers.append(header_of(1, 0, 0), 0, NOW_MS)
+    producers.note_rejected(header_of(1, 0, 1), TEMPORARY)
+    producers.commit()
+    assert producers.defer(header_of(1, 0, 2))
+
+
+def test_a_rejection_ends_when_another_leader_has_stored_the_batch() -> None:
+    producers = Producers()
+    producers.note_rejected(header_of(1, 0, 0), ErrorCode.MESSAGE_TOO_LARGE)
+    producers.replay(header_of(1, 0, 0), NOW_MS)
+    producers.note_rejected(header_of(1, 0, 1), TEMPORARY)
+    assert producers.defer(header_of(1, 0, 2))
+
+
+def test_the_latest_rejection_of_a_batch_decides_whether_later_ones_are_deferred() -> None:
+    producers = Producers()
+    for error in TEMPORARY, ErrorCode.MESSAGE_TOO_LARGE, TEMPORARY:
+        producers.note_rejected(header_of(1, 0, 7), error)
+        assert producers.defer(header_of(1, 0, 8)) == (error is TEMPORARY)
 
 
 def test_a_stored_batch_is_not_required_again_after_its_producer_has_expired() -> None:
     producers, first = Producers(), header_of(1, 0, 0)
-    producers.note_rejected(first)
+    producers.note_rejected(first, TEMPORARY)
     producers.append(first, 0, NOW_MS)
     producers.commit()
-    producers.note_rejected(first)  # A late copy.
+    producers.note_rejected(first, TEMPORARY)  # A late copy.
     producers.expire(NOW_MS + 1)
     assert producers.check(header_of(1, 0, 1)) is ErrorCode.NONE
 
@@ -525,6 +549,6 @@ def test_a_repeated_rejection_counts_as_recent_when_the_table_is_full(monkeypatc
     monkeypatch.setattr("minikafka.broker.replica.producers.MAX_PRODUCERS", 2)
     producers = Producers()
     for producer_id in 1, 2, 1, 3:
-        producers.note_rejected(header_of(producer_id, 0, 5))
+        producers.note_rejected(header_of(producer_id, 0, 5), TEMPORARY)
     assert producers.check(header_of(1, 0, 6)) is not ErrorCode.NONE
     assert producers.check(header_of(2, 0, 6)) is ErrorCode.NONE

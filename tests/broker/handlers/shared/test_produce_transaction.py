@@ -251,8 +251,7 @@ async def test_a_partition_that_gets_its_leader_during_the_question_can_be_tried
         (1, ErrorCode.NOT_LEADER_OR_FOLLOWER),
     ]
     # The next batch may be in flight already, and must not overtake the first.
-    errors = {VERIFIES: ErrorCode.NOT_ENOUGH_REPLICAS, ADDS: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER}
-    assert await sent(node, 1, index=1, version=version) is errors[version]
+    assert await sent(node, 1, index=1, version=version) is ErrorCode.NOT_ENOUGH_REPLICAS
     for sequence in range(2):
         assert await sent(node, sequence, index=1, version=version) is ErrorCode.NONE
 
@@ -351,9 +350,23 @@ async def test_a_batch_is_not_written_before_an_earlier_one_that_has_to_come_aga
     assert await sent(node, 0, version=version) is ErrorCode.NOT_ENOUGH_REPLICAS
     assert await sent(node, 1, version=version) is ErrorCode.NOT_ENOUGH_REPLICAS
     coordinator.error = ErrorCode.NONE
-    assert await sent(node, 2, version=version) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    assert await sent(node, 2, version=version) is ErrorCode.NOT_ENOUGH_REPLICAS
     for sequence in range(3):
         assert await sent(node, sequence, version=version) is ErrorCode.NONE
+
+
+async def test_a_busy_coordinator_does_not_end_the_next_transaction_of_a_known_producer(
+    node: ServedNode, coordinator: Coordinator
+) -> None:
+    """librdkafka aborts after OUT_OF_ORDER_SEQUENCE_NUMBER."""
+    assert await sent(node, 0, version=VERIFIES) is ErrorCode.NONE
+    await end(node, epoch=0, version=1)
+    coordinator.error = ErrorCode.CONCURRENT_TRANSACTIONS
+    assert await sent(node, 1, version=VERIFIES) is ErrorCode.NOT_ENOUGH_REPLICAS
+    coordinator.error = ErrorCode.NONE
+    assert await sent(node, 2, version=VERIFIES) is ErrorCode.NOT_ENOUGH_REPLICAS
+    for sequence in (1, 2):
+        assert await sent(node, sequence, version=VERIFIES) is ErrorCode.NONE
 
 
 async def test_a_transactional_batch_needs_a_transactional_id(
@@ -386,11 +399,11 @@ async def test_a_request_has_only_one_producer(node: ServedNode, coordinator: Co
     assert errors == {ErrorCode.INVALID_PRODUCER_ID_MAPPING}
 
 
-async def test_a_batch_after_a_rejected_first_one_gets_an_error_that_is_retried(
+async def test_a_batch_behind_a_permanent_rejection_is_out_of_order(
     node: ServedNode, coordinator: Coordinator
 ) -> None:
     del coordinator
     assert await sent(node, 0, value=bytes(2_000_000)) is ErrorCode.MESSAGE_TOO_LARGE
-    assert await sent(node, 1) is ErrorCode.NOT_ENOUGH_REPLICAS
+    assert await sent(node, 1) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     for sequence in range(2):
         assert await sent(node, sequence) is ErrorCode.NONE
