@@ -81,6 +81,9 @@ RETRY_S = 0.5
 """Time after which a failed change of a broker's state is requested again."""
 HEARTBEAT_WAIT_S = 0.25
 """Maximum time for which the response to a heartbeat waits for the changes that it has caused."""
+NAME_WAIT_S = 0.25
+"""Maximum time for which an automatic creation waits for the name of a deleted topic. Other
+requests of its broker wait behind it, and the client asks again anyway."""
 
 
 class BrokerLifecycle:
@@ -184,6 +187,7 @@ class BrokerLifecycle:
         if error_code:
             return _refusal(error_code)
         self._schedule_fencing()
+        self._controller.note_applied(request.broker_id, request.metadata_offset)
         self._controller.replica_limits.by_broker[request.broker_id] = request.max_replicas
         cluster_time_ms = self._compare_clock(request)
         # The broker sends no heartbeat while it waits, so a slow commit would use up its session.
@@ -295,7 +299,8 @@ class BrokerLifecycle:
                 return create_internal_topic(image, config, name, random)
             return create_topic(image, config, NewTopic(name), random)
 
-        return _response(await self._controller.submit(command), lambda _: self._done())
+        result = await self._controller.submit(command, NAME_WAIT_S)
+        return _response(result, lambda _: self._done())
 
     async def _execute(self, command: Command | LongCommand, response: Callable[[Any], Any]) -> Any:
         """Execute a command for a broker's background task, and return `_response`."""

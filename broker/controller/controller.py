@@ -20,6 +20,7 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping, Sequence, Set
+from contextlib import suppress
 from dataclasses import replace
 from random import Random
 from typing import TYPE_CHECKING, Any
@@ -61,6 +62,7 @@ from ..runtime.process import WallClock
 from ..runtime.steps import take_step
 from ..runtime.tasks import start_task
 from .command import Command, CommandResult, LongCommand, create_cluster
+from .deletions import Deletions
 from .log_ends import LogEnds
 from .replica_limits import ReplicaLimits
 from .voters import admit_voter
@@ -79,6 +81,9 @@ REPLAY_RETRY_S = 0.1
 MAX_DECISION_MS = 120_000
 """Maximum time to wait for a controller that is slow; longer than clients wait by default."""
 DECISION_CHECK_S = 0.1
+NAME_WAIT_S = 25.0
+"""Maximum time for which a new topic waits for its name; see `deletions.py`. A silent broker is
+fenced long before, and most clients wait 30 s for a response."""
 MAX_EPOCH = 2**31 - 2
 """The highest epoch accepted from another node. Batches store the epoch in 32 bits, and there must
 always be a next one."""
@@ -88,6 +93,13 @@ Listener = Callable[[MetadataRecord, int], None]
 RequestHandler = Callable[[Any, Any], Awaitable[Any]]
 """Called with a request of `protocol.control` and its connection, which is None if the request is
 from this node. Returns the response."""
+
+
+class _NameInUse(Exception):
+    """A command has to wait, because a broker may still have a topic whose name it reuses."""
+
+    def __init__(self, records: Sequence[MetadataRecord]) -> None:
+        self.records = records
 
 
 async def _no_preparation(records: Sequence[MetadataRecord]) -> None:
@@ -143,6 +155,7 @@ class Controller:
         self.quorum = quorum
         self._log = log
         self._snapshots = snapshots
+        self._deletions = Deletions(self.image, config.node_id, 0)
         self._high_watermark = 0
         self._applied_offset = 0
         self._applied_epoch = -1
@@ -339,17 +352,51 @@ class Controller:
             else:
                 return changes
 
-    async def submit(self, command: Command | LongCommand) -> CommandResult:
+    async def submit(
+        self, command: Command | LongCommand, name_wait_s: float = NAME_WAIT_S
+    ) -> CommandResult:
         """Execute a command and commit its records.
 
         Returns the result after the listeners have the records. The result has an error and no
         records if the command was not executed: NOT_CONTROLLER and KAFKA_STORAGE_ERROR (the disk is
         full) if nothing has changed, REQUEST_TIMED_OUT if that is unknown. Raises StorageFailed if
         the disk fails.
+
+        A command that reuses the name of a deleted topic may have to wait for other brokers, and is
+        then called again. After `name_wait_s`, its result is REQUEST_TIMED_OUT.
         """
         if len(self._queue) >= MAX_QUEUED_COMMANDS:
             raise RuntimeError("too many changes of the cluster are waiting: try again later")
-        return await self._enqueue(command)
+        while True:
+            try:
+                return await self._enqueue(command)
+            except _NameInUse as waiting:  # Not in the queue: a broker may have to be fenced.
+                if refused := await self._wait_for_names(waiting.records, name_wait_s):
+                    return refused
+
+    async def _wait_for_names(
+        self, records: Sequence[MetadataRecord], timeout_s: float
+    ) -> CommandResult | None:
+        """Wait until these records may be committed; return a refusal after the timeout."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                await self._wait_for(lambda: not self._unaware_brokers(records))
+        if not (brokers := self._unaware_brokers(records)):
+            return None
+        message = (
+            f"broker {', '.join(map(str, brokers))} has not yet applied the deletion of an earlier "
+            "topic with this name: try again"
+        )
+        return CommandResult([], ErrorCode.REQUEST_TIMED_OUT, message)
+
+    def _unaware_brokers(self, records: Sequence[MetadataRecord]) -> list[int]:
+        is_deciding = self.is_active and not self._config.is_standalone
+        return self._deletions.unaware_brokers(records) if is_deciding else []
+
+    def note_applied(self, broker_id: int, offset: int) -> None:
+        """Note that a broker has applied the metadata up to and including this offset."""
+        self._deletions.note_applied(broker_id, offset)
+        self._notify_waiters()
 
     async def submit_own(self, command: Command | LongCommand) -> CommandResult:
         """Like `submit`, for the background tasks of nodes, which clients must not crowd out."""
@@ -635,6 +682,8 @@ class Controller:
         result = self.replica_limits.check(self.image, result)
         if not result.records:
             return result
+        if self._unaware_brokers(result.records):
+            raise _NameInUse(result.records)
         is_long = result.is_divisible and len(result.records) > MAX_CHANGES_PER_BATCH
         if is_long or is_too_large(result.records):
             if not result.is_divisible:
@@ -726,6 +775,8 @@ class Controller:
             prepared = changes[first : first + size]
             await self.prepare([change for _, change in prepared])
             for offset, change in prepared:
+                if isinstance(change, TopicDeleted):
+                    self._deletions.note_deletion(change.topic_id, offset)
                 for listener in self.listeners:
                     listener(change, offset)
                 await asyncio.sleep(0)
@@ -758,6 +809,7 @@ class Controller:
 
     def _activate(self) -> None:
         self.is_active = True
+        self._deletions = Deletions(self.image, self._config.node_id, self.committed_offset - 1)
         self._admit_voter(self.quorum.me)
         for listener in self.on_activated:
             listener()

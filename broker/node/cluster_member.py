@@ -43,11 +43,12 @@ from ..controller.controller import Controller, ControllerUnavailable
 from ..controller.features import ANNOUNCED_FEATURES, FORMAT_WITH_VOTER_CHANGES
 from ..controller.producer_ids import ProducerIds
 from ..metadata.live_config import LiveConfig
-from ..metadata.records import BrokerRegistered, BrokerState
+from ..metadata.records import BrokerRegistered, BrokerState, TopicDeleted
 from ..peers.addresses import peer_address
 from ..raft.link import NoAnswerInTime
 from ..raft.messages import NO_NODE
 from ..raft.peers import CannotJoinCluster
+from ..raft.records import MetadataRecord
 from ..replica import disk_watch
 from ..replica.fetcher import ReplicaFetcher
 from ..replica.isr_changes import IsrChanges
@@ -114,7 +115,8 @@ class BrokerSession:
         self._registration = registration
         self._max_replicas = max_replicas
         self._clock = clock
-        self._is_leaving = asyncio.Event()
+        self._is_leaving = False
+        self._is_due = asyncio.Event()
         self._is_free_to_stop = False
         self.lease_end_ms = 0
         """Monotonic time until which the controller does not fence this broker for its silence."""
@@ -143,9 +145,16 @@ class BrokerSession:
         self._heartbeats = start_task(self._send_heartbeats(), "sending heartbeats")
         return self.epoch
 
+    def note_record(self, record: MetadataRecord, offset: int) -> None:
+        """Report a deletion at once: a new topic with the same name waits for all brokers."""
+        del offset
+        if isinstance(record, TopicDeleted):
+            self._is_due.set()
+
     async def leave(self) -> bool:
         """Hand over the leadership of all partitions; return whether that succeeded in time."""
-        self._is_leaving.set()
+        self._is_leaving = True
+        self._is_due.set()
         loop = asyncio.get_running_loop()
         end_s = loop.time() + LEAVE_TIMEOUT_S
         self._last_response_s = loop.time()
@@ -204,7 +213,8 @@ class BrokerSession:
     async def _send_heartbeats(self) -> None:
         try:
             while True:
-                if self._is_leaving.is_set() or not (self.is_paused or self._is_silent()):
+                self._is_due.clear()
+                if self._is_leaving or not (self.is_paused or self._is_silent()):
                     await self._send_heartbeat()
                 await self._wait_for_next_heartbeat()
         except BrokerIdTaken as taken:
@@ -226,8 +236,8 @@ class BrokerSession:
         return now_s < self._silent_until_s
 
     async def _wait_for_next_heartbeat(self) -> None:
-        """Wait until the next heartbeat is due, at most until this broker begins to leave."""
-        if self._is_leaving.is_set():
+        """Wait until the next heartbeat is due, or until there is news for the controller."""
+        if self._is_leaving:
             await asyncio.sleep(LEAVING_HEARTBEAT_INTERVAL_S)
             return
         # A fenced broker reports soon that it has caught up, so that it is unfenced. After a lost
@@ -236,20 +246,19 @@ class BrokerSession:
         interval_s = self._config.broker_heartbeat_interval_ms / 1000
         with suppress(TimeoutError):
             async with asyncio.timeout(RETRY_S if is_urgent else interval_s):
-                await self._is_leaving.wait()
+                await self._is_due.wait()
 
     async def _send_heartbeat(self) -> None:
         """Send one heartbeat; renew the lease, or register again if the controller asks for it."""
         sent_s = asyncio.get_running_loop().time()
         applied = self._controller.committed_offset - 1
         broker_id = self._registration.broker_id
-        is_leaving = self._is_leaving.is_set()
         reading = self._clock.read() if self._clock else None
         beat = Heartbeat(
             broker_id,
             self.epoch,
             applied,
-            is_leaving,
+            self._is_leaving,
             self._registration.features,
             self._registration.directory_id,
             reading.time_ms if reading else None,
@@ -463,7 +472,7 @@ class ClusterMember:
         replicas.lacks_metadata = self._may_lack_metadata
         await session.register()
         self._note_brokers()
-        self._controller.listeners.append(self._note_registration)
+        self._controller.listeners += [self._note_registration, session.note_record]
         self._start_fetching(session)
         self._controller.listeners.append(lambda _record, _index: self._update_lease(session))
         self._update_lease(session)

@@ -110,7 +110,7 @@ async def change_topics(
     def decide(image: Image) -> Steps[CommandResult]:
         limits = context.controller.replica_limits
         together = yield from decide_batch(image, changes[len(results) :], limits)
-        batch.extend(together.value)
+        batch[:] = together.value  # `submit` may call this again.
         return together
 
     while len(results) < len(changes) and is_wanted():

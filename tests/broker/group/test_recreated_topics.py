@@ -1,14 +1,19 @@
 """A topic that is deleted and created again inherits no offsets, and others keep theirs."""
 
+from threading import Timer
+
 import pytest
 
+from minikafka import NewTopic, TopicPartition
 from minikafka.broker.group import records
 from minikafka.broker.group.offsets import CommittedOffset
 from minikafka.broker.metadata import image
 from minikafka.protocol.api.offset_fetch import OffsetFetchRequest, OffsetFetchRequestGroup
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.primitives import ZERO_UUID
+from minikafka.sync import AdminClient
 
+from ...support.agreement import Cluster
 from ...support.waiting import until
 from ..handlers.group_member import GROUP, committed
 from ..handlers.other_brokers import OTHER, change
@@ -126,3 +131,28 @@ async def test_an_offset_without_an_id_ends_with_a_topic_that_is_replaced_during
     replicate(node)
     await until(lambda: offset_of(node) != LOADING)
     assert offset_of(node) is None
+
+
+@pytest.mark.slow
+def test_the_topic_is_replaced_while_the_coordinator_is_paused() -> None:
+    """The coordinator resumes before it is fenced, and finds a request that is already waiting."""
+    with Cluster() as cluster:
+        with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
+            controller = admin.describe_quorum().leader_id
+        servers = cluster.brokers[controller].bootstrap_servers
+        orders = NewTopic("orders", replica_assignments={0: [controller]})
+        with AdminClient(bootstrap_servers=servers) as admin:
+            admin.create_topics([orders])
+            for group in map(str, range(20)):
+                admin.alter_group_offsets(group, {TopicPartition("orders", 0): 10})
+                coordinator = admin.describe_groups([group])[group].coordinator.id
+                if coordinator != controller:
+                    break
+            assert admin.list_group_offsets(group)
+            with AdminClient(bootstrap_servers=servers) as operator:
+                cluster.brokers[coordinator].pause()
+                (resuming := Timer(1, cluster.brokers[coordinator].resume)).start()
+                operator.delete_topics(["orders"])
+                operator.create_topics([orders])
+            assert admin.list_group_offsets(group) == {}
+            resuming.join()
