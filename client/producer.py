@@ -9,7 +9,7 @@ guarantees of Kafka: `acks="all"`, and no duplicates from retries (KIP-98).
 
 Invariants:
 
-- Records of one partition are written in the order of their `send` calls.
+- Records of one partition are written in the order in which their calls began, also if these wait.
 - Every delivery ends within `delivery_timeout_ms` plus the time of one request.
 - Every wait has a time limit, and a timeout error that names what was missing.
 - The error of a record is raised by its delivery, or by `close` if the program never checks that.
@@ -24,11 +24,13 @@ Left out: two-phase commit (KIP-939).
 
 import asyncio
 import contextlib
+import copy
 import logging
+import operator
 import sys
 import time
 from asyncio.tasks import sleep
-from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import repeat
@@ -59,7 +61,6 @@ from .options.security_options import SecurityOptions
 from .produce.accumulator import (
     ADDED,
     BATCH_FULL,
-    NO_ROOM,
     RECORD_OVERHEAD_BYTES,
     Accumulator,
     AccumulatorSettings,
@@ -67,6 +68,7 @@ from .produce.accumulator import (
 )
 from .produce.buffers import PLAIN_TYPES, as_bytes, header_pairs, value_as_bytes
 from .produce.bulk import BulkAppender, Encoded, Span, room_for
+from .produce.call_order import InTurn, Lines, Place
 from .produce.delivery import Delivery
 from .produce.linger import DEFAULT_LINGER_MS
 from .produce.partitioner import (
@@ -78,6 +80,7 @@ from .produce.partitioner import (
 )
 from .produce.sender import Sender
 from .produce.transactional_sender import TransactionalSender
+from .produce.unseen_errors import is_failure
 from .record import ConsumerRecord, RecordMetadata
 
 log = logging.getLogger(__name__)
@@ -288,16 +291,17 @@ class Producer(Client["Running"], Generic[Key, Value]):
         Without a timeout, this takes until each record is delivered or `delivery_timeout_ms` has
         passed. Aborts an open transaction. The producer is closed in any case.
 
-        Raises the first error of a record whose result the program has neither waited for nor given
-        a callback, except in transactions. While another exception is being raised or handled, that
-        error is only logged.
+        Raises the first error of a record whose result the program has not retrieved, except in
+        transactions. `asyncio.wait` retrieves no results. In the blocking producer, any callback
+        counts as a check. While another exception is being raised or handled, except that of
+        `sys.exit(0)`, the record's error is only logged.
 
-        If an `async with` block ends with an exception, the producer gives up after 5 seconds.
+        If an `async with` block ends with such an exception, the producer gives up after 5 seconds.
         """
         if (running := self._running) is None:
             return
         self._lifetime.check_loop()
-        self._prepare_close(raises_unseen=sys.exception() is None)
+        self._prepare_close(raises_unseen=not is_failure(sys.exception()))
         sender = running.sender
         try:
             try:
@@ -308,6 +312,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
             finally:
                 await self._stop()
             if running.raises_unseen:
+                await sleep(0)  # The callbacks of the last records may still check their results.
                 sender.unseen_errors.raise_first()
         finally:
             sender.unseen_errors.log()
@@ -336,8 +341,8 @@ class Producer(Client["Running"], Generic[Key, Value]):
         traceback: TracebackType | None,
     ) -> None:
         """Close; after an error, for CLOSE_AFTER_ERROR_S at most, as the cluster may be down."""
-        self._prepare_close(raises_unseen=error is None)
-        if error is None:
+        self._prepare_close(raises_unseen=not is_failure(error))
+        if not is_failure(error):
             await self.close()
             return
         with contextlib.suppress(KafkaError):  # The first error is the reason for any other.
@@ -369,16 +374,18 @@ class Producer(Client["Running"], Generic[Key, Value]):
         A batch that exceeds the topic's `max.message.bytes` is sent again in smaller batches. Only
         a single record above the limit fails, with MESSAGE_TOO_LARGE.
         """
-        # These are the steps of `_topic_for` and `_encode`, without the time for their calls.
         running = self._running
         if running is None or running.sender.refusal is not None:
             running = self._require_accepting()
         known = running.topics.get(topic)
-        if known is None:
-            _check_topic(topic)
-            self._lifetime.check_loop()
-            known = await running.side_topics.wait_for(topic, self._max_block_ms)
-            running = self._require_accepting()
+        if (
+            known is None
+            or running.waiting
+            or topic in running.lines
+            or not (partition is None or _has_partition(known, partition))
+        ):
+            return await self._send_in_line((topic, value, key, headers, partition, timestamp_ms))
+        # These are the steps of `_encode`, but they write straight into the batch.
         raw_key: Any = key
         raw_value: Any = value
         if self._serializes:
@@ -389,20 +396,14 @@ class Producer(Client["Running"], Generic[Key, Value]):
             timestamp_ms = int(self._wall_clock() * 1000)
         else:
             _check_timestamp(topic, timestamp_ms)
-        if partition is not None and not _has_partition(known, partition):
-            known = await running.network.topic_with(topic, partition, self._max_block_ms)
-            running = self._require_accepting()
         try:
             if partition is None:
                 count = len(known.partitions)
                 partition = self._partitioner.partition(topic, raw_key, count, known.available)
             pairs = header_pairs(headers) if headers else ()
-            if running.waiting:
-                result, batch = NO_ROOM, None  # Earlier calls come first.
-            else:
-                result, batch = running.append(
-                    topic, partition, timestamp_ms, raw_key, raw_value, pairs, running.now_ms
-                )
+            result, batch = running.append(
+                topic, partition, timestamp_ms, raw_key, raw_value, pairs, running.now_ms
+            )
         except _WRONG_TYPE as error:
             if partition is None and isinstance(self._partitioner, FunctionPartitioner):
                 raise  # an error of the user's function
@@ -443,7 +444,9 @@ class Producer(Client["Running"], Generic[Key, Value]):
         """Send values in order, a batch at a time; return their deliveries in order.
 
         `key` is for all records, and `keys` has one for each. If a record raises one of the errors
-        of `send`, the earlier ones are sent, and the later ones are not.
+        of `send`, the earlier ones are sent, and the later ones are not. A generator may reuse the
+        object that it yields. If it yields more or fewer values than there are `keys`, ValueError
+        comes only after the earlier records.
         """
         deliveries: list[Any] = []
 
@@ -452,7 +455,9 @@ class Producer(Client["Running"], Generic[Key, Value]):
             for index, number in span.tags():
                 deliveries[number] = Delivery(span.batch, index)
 
-        await self._send_all(many_arguments(topic, values, key, partition, keys), note)
+        records = many_arguments(topic, values, key, partition, keys)
+        with self._place_for(topic) as place:
+            await self._send_all(records, note, place.in_turn)
         return deliveries
 
     async def send_later(
@@ -480,10 +485,12 @@ class Producer(Client["Running"], Generic[Key, Value]):
         due_ms, now_ms = times_ms = self._due_time(delay_s, at)
         if due_ms <= now_ms:
             return await self.send(topic, value, key, headers, partition)
-        known, waits_in = await self._topics_for_later(topic, partition)
-        arguments = topic, value, key, headers, partition, None
-        record = self._encode_later(waits_in, times_ms, known, arguments, None)
-        return (await self._append_one(record)).delivery()
+        _check_topic(topic)
+        with self._place_for(delay_steps.delay_topic_of(topic)) as place:
+            known, waits_in = await self._topics_for_later(topic, partition)
+            arguments = topic, value, key, headers, partition, None
+            record = self._encode_later(waits_in, times_ms, known, arguments, None)
+            return (await self._append_one(record, in_turn=place.finish_in_turn)).delivery()
 
     async def flush(self, timeout: float | None = None) -> None:
         """Wait until every record sent so far is written or has failed.
@@ -580,7 +587,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
         running = super()._require_running()
         self._lifetime.check_loop()
         if running.sender.error is not None:
-            raise running.sender.error
+            raise running.sender.error.with_traceback(None)
         return running
 
     def _require_transactional(self) -> TransactionalSender:
@@ -593,7 +600,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
         """Return the running parts; raises the reason why no records can be sent now."""
         running = self._require_running()
         if running.sender.refusal is not None:
-            raise running.sender.refusal
+            raise running.sender.refusal.with_traceback(None)
         return running
 
     async def _abort_after(self, sender: TransactionalSender, error: BaseException) -> None:
@@ -645,6 +652,17 @@ class Producer(Client["Running"], Generic[Key, Value]):
         if self._value_serializer is not None and value is not None:
             value = self._value_serializer(value)
         return key, value
+
+    def _place_for(self, topic: str) -> Place:
+        _check_topic(topic)
+        return Place(self._require_accepting().lines, topic)
+
+    async def _send_in_line(self, arguments: Arguments) -> Delivery:
+        """Send a record that may have to wait: for its topic, for memory, or for earlier calls."""
+        topic, _, _, _, partition, _ = arguments
+        with self._place_for(topic) as place:
+            record = self._encode(await self._topic_for(topic, partition), arguments, None)
+            return (await self._append_one(record, in_turn=place.finish_in_turn)).delivery()
 
     async def _topic_for(self, topic: str, partition: int | None) -> TopicInfo:
         """Return the topic of a record, when it is known and has this partition."""
@@ -699,7 +717,9 @@ class Producer(Client["Running"], Generic[Key, Value]):
                 raise _too_large(topic, partition, len(key or b"") + len(value or b""), limit_bytes)
         return content
 
-    async def _send_all(self, records: Iterable[Arguments], on_span: OnSpan) -> None:
+    async def _send_all(
+        self, records: Iterable[Arguments], on_span: OnSpan, in_turn: InTurn = operator.call
+    ) -> None:
         """Append records in chunks of about one batch; their tags count from 0."""
         topics, settings = self._require_accepting().topics, self._settings
         chunk_bytes = min(settings.batch_size_bytes, BATCH_SIZE_BYTES)
@@ -715,20 +735,21 @@ class Producer(Client["Running"], Generic[Key, Value]):
                 size_bytes += len(encoded[1]) + PLACE_BYTES
                 if size_bytes >= chunk_bytes:
                     full, chunk, size_bytes = chunk, [], 0
-                    await self._append_all(full, on_span)
+                    await self._append_all(full, on_span, in_turn)
                     await sleep(0)  # Otherwise the buffer would be full before the sender runs.
         except Exception:
             if chunk:
-                await self._append_all(chunk, on_span)
+                await self._append_all(chunk, on_span, in_turn)
             raise
         if chunk:
-            await self._append_all(chunk, on_span)
+            await self._append_all(chunk, on_span, in_turn)
 
-    async def _append_all(self, records: list[Encoded], on_span: OnSpan) -> None:
+    async def _append_all(self, records: list[Encoded], on_span: OnSpan, in_turn: InTurn) -> None:
         """Append records when there is memory for all of them; raises KafkaTimeout."""
         running = self._require_accepting()
         append = partial(running.append_all, records, on_span)
-        if not await running.sender.append_in_turn(room_for(records), append, self._max_block_ms):
+        size_bytes = room_for(records)
+        if not await running.sender.append_in_turn(size_bytes, append, self._max_block_ms, in_turn):
             self._require_accepting()
             limit_bytes = self._settings.buffer_memory_bytes
             raise KafkaTimeout(
@@ -737,8 +758,10 @@ class Producer(Client["Running"], Generic[Key, Value]):
                 f"{_last_error(running)}"
             )
 
-    async def _append_one(self, record: Encoded, on_span: OnSpan | None = None) -> Span:
-        """Do the same for one record."""
+    async def _append_one(
+        self, record: Encoded, on_span: OnSpan | None = None, in_turn: InTurn = operator.call
+    ) -> Span:
+        """Append one record when there is memory for it; raises KafkaTimeout."""
         spans: list[Span] = []
 
         def note(span: Span) -> None:
@@ -747,7 +770,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
                 on_span(span)
 
         try:
-            await self._append_all([record], note)
+            await self._append_all([record], note, in_turn)
         except asyncio.CancelledError:
             for span in spans:
                 span.delivery().cancel()  # The program does not get it, so it cannot check it.
@@ -814,14 +837,32 @@ def many_arguments(
 ) -> Iterable[Arguments]:
     """Return the arguments of `send` for those of `send_many`; raises ValueError."""
     if keys is None:
-        keys = repeat(key)
+        pairs = zip(values, repeat(key))
     elif key is not None:
         raise ValueError("pass key for all records, or keys with one for each, but not both")
     else:
-        values, keys = list(values), list(keys)
-        if len(keys) != len(values):
-            raise ValueError(f"send_many has got {len(keys)} keys for {len(values)} values")
-    return zip(repeat(topic), values, keys, repeat(None), repeat(partition), repeat(None))
+        # The keys are read first. If they share an iterator with the values, that gives an error,
+        # and not keys with the values of other records.
+        pairs = _with_keys(values, [*keys] if isinstance(keys, Sized) else [*map(_copy_of, keys)])
+    return ((topic, value, key, None, partition, None) for value, key in pairs)
+
+
+def _with_keys(values: Iterable[Any], keys: list[Any]) -> Iterator[tuple[Any, Any]]:
+    """Yield each value with its key; raises ValueError as soon as their numbers differ."""
+    if isinstance(values, Sized) and len(values) != len(keys):
+        raise ValueError(f"send_many has got {len(keys)} keys for {len(values)} values")
+    count = 0
+    for count, value in enumerate(values, 1):
+        if count > len(keys):
+            raise ValueError(f"send_many has got {len(keys)} keys for more values than that")
+        yield value, keys[count - 1]
+    if count < len(keys):
+        raise ValueError(f"send_many has got {len(keys)} keys for {count} values")
+
+
+def _copy_of(key: Any) -> Any:
+    """Return a key that stays as it is, even if its generator reuses the object."""
+    return key.tobytes() if isinstance(key, memoryview) else copy.deepcopy(key)
 
 
 class Running:
@@ -832,6 +873,7 @@ class Running:
         "append",
         "bulk",
         "delay_topics",
+        "lines",
         "network",
         "now_ms",
         "partitioner",
@@ -853,6 +895,7 @@ class Running:
         self.topics: dict[str, TopicInfo] = network.metadata.topics
         self.append = accumulator.append
         self.waiting = sender.waiting
+        self.lines: Lines = {}
         self.now_ms = partial(_now_in_loop_ms, network)
         self.side_topics = SideTopics(network, partial(_has_records_for, accumulator))
         self.delay_topics = DelayTopics(network, self.side_topics)

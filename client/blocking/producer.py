@@ -15,6 +15,7 @@ from ..lifecycle.process_end import sigterm
 from ..network.metadata import TopicInfo
 from ..options.config import options_of
 from ..produce.bulk import Encoded
+from ..produce.unseen_errors import is_failure
 from ..producer import Key, Value
 from ..public_path import repr_in
 from ..record import RecordMetadata
@@ -95,7 +96,7 @@ class Producer(Generic[Key, Value]):
 
     def close(self, timeout: float | None = None) -> None:
         """Deliver all sent records, then close; see `minikafka.Producer.close` for the errors."""
-        self._close(timeout, sys.exception() is None and not self._background.is_at_exit)
+        self._close(timeout, not (is_failure(sys.exception()) or self._background.is_at_exit))
 
     def send(
         self,
@@ -140,7 +141,7 @@ class Producer(Generic[Key, Value]):
         keys: Iterable[Key | None] | None = None,
     ) -> list[Future[RecordMetadata]]:
         """Send values in order, and return their futures; see `minikafka.Producer.send_many`."""
-        records = producer.many_arguments(topic, list(values), key, partition, keys)
+        records = producer.many_arguments(topic, values, key, partition, keys)
         futures: list[Future[RecordMetadata]] = [self._send(each) for each in records]
         if self._background.is_green:
             self._background.run(self._asyncio_client.take_posted())
@@ -260,5 +261,5 @@ class Producer(Generic[Key, Value]):
         elif client.has_transactions and (mailbox.may_refuse or future.refusal):
             self._background.run(client.take_posted())  # Another thread is ending the transaction.
             if future.refusal is not None:
-                raise future.refusal
+                raise future.refusal.with_traceback(None)
         return future

@@ -116,8 +116,9 @@ class RecordFuture(Future[RecordMetadata]):
         """Wait for the record's position; raises its error."""
         if not self.is_used and (outcome := self._outcome()) and outcome[0].error is None:
             return outcome[0].metadata(outcome[1])
-        self._begin_wait(timeout)
-        return super().result(timeout)
+        if (error := self.exception(timeout)) is not None:
+            raise error.with_traceback(None)  # The records of a batch share their error.
+        return super().result()
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
         """Wait for the record's error, or None."""

@@ -2,6 +2,7 @@
 
 buffers       converts keys, values and headers to bytes
 partitioner   chooses the partition of a record that names none
+call_order    keeps the order of the calls for a topic, while some of them wait
 accumulator   collects records in batches
 bulk          appends many records at once
 linger        decides when a batch is sent early, because a lone caller waits for it

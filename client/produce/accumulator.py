@@ -796,7 +796,7 @@ class BatchDelivery:
     def fail(self, error: BaseException) -> None:
         """Mark the records as failed: their deliveries raise this error."""
         self.error = error
-        self.seen.update(self.first_index + index for index in (*self.waiting, *self.cancelled))
+        self.seen.update(self.first_index + index for index in self.cancelled)
         self._finish()
 
     def split(self, counts: Sequence[int]) -> "tuple[BatchDelivery, ...]":

@@ -104,7 +104,6 @@ class Delivery:
             return loop.call_soon(callback, self, context=context)
 
         if self.done():
-            self._batch.error_of(self._index)  # The callback sees the error.
             schedule()
         else:
             self._batch.waiting.setdefault(self._index, []).append((callback, schedule))

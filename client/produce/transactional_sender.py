@@ -187,7 +187,7 @@ class TransactionalSender(Sender):
     ) -> None:
         """Commit offsets of a group with the transaction, which fails if this does."""
         if self.refusal is not None:
-            raise self.refusal
+            raise self.refusal.with_traceback(None)
         if not offsets:
             return
         commit = Commit(offsets, group.topic_id_of)

@@ -1,8 +1,8 @@
 """The errors of records that a program has not seen, for `close` to raise. PURE.
 
-The program has seen the error of a record if it has waited for the result, retrieved it, or given
-it a callback. It can do so as long as it keeps a delivery of the batch, so such batches are counted
-only at the end. Of all others, only the first error and the number of records remain.
+The program has seen the error of a record if it has retrieved the result, or cancelled the wait for
+it. It can do so as long as it keeps a delivery of the batch, so such batches are counted only at
+the end. Of all others, only the first error and the number of records remain.
 """
 
 import itertools
@@ -10,6 +10,11 @@ import weakref
 from functools import partial
 
 from .accumulator import BatchDelivery
+
+
+def is_failure(error: BaseException | None) -> bool:
+    """Return whether this exception already tells of a failure, so that none should replace it."""
+    return error is not None and not (isinstance(error, SystemExit) and error.code in (None, 0))
 
 
 class UnseenErrors:

@@ -389,7 +389,7 @@ async def test_a_record_that_cannot_be_deserialized_can_be_skipped(shared_broker
 
 async def test_a_too_large_record_is_refused_with_its_partition_and_the_remedy(producer):
     with pytest.raises(KafkaError, match=r"bad-0.*max_request_bytes=1048576.*max\.message\.bytes"):
-        await producer.send("bad", b"x" * (1 << 20))
+        await producer.send("bad", b"x" * (1 << 20), partition=0)
 
 
 async def test_the_broker_refuses_a_record_too_large_for_its_topic(shared_broker, admin):

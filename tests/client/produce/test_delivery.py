@@ -1,6 +1,7 @@
 """The outcome of a batch, and the deliveries that behave like futures."""
 
 import asyncio
+from functools import partial
 from typing import Any
 
 import pytest
@@ -42,7 +43,8 @@ def test_callbacks_run_once():
 
 def test_an_error_that_is_never_retrieved_is_logged_at_the_end(caplog):
     batch = batch_of(5)
-    batch.waiting[0] = [(print, lambda: None)]
+    batch.waiting[0] = [(print, partial(batch.error_of, 0))]
+    batch.waiting[1] = [(print, lambda: None)]
     batch.cancel(3)
     error = KafkaError("refused")
     batch.fail(error)

@@ -493,7 +493,7 @@ async def test_a_record_that_is_too_large_does_not_wait_for_memory(scripted):
     await until(lambda: len(producer._running.waiting) == 1)
     async with asyncio.timeout(DEADLINE_S):
         with pytest.raises(MessageTooLarge, match=r"9001 bytes .*t-0 .*max_request_bytes=9000"):
-            await producer.send("t", bytes(9_001))
+            await producer.send("t", bytes(9_001), partition=0)
     waiting.cancel()
     with pytest.raises(KafkaTimeout):
         await producer.close(0)

@@ -115,9 +115,63 @@ async def test_an_error_of_a_delivery_that_was_seen_is_not_raised(options, topic
             with pytest.raises(InvalidRecord):
                 await delivery
         elif way == "callback":
-            delivery.add_done_callback(lambda _: None)
+            delivery.add_done_callback(lambda done: done.exception())
         else:
             delivery.cancel()
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+@pytest.mark.parametrize("way", ["wait", "callback"])
+async def test_an_error_that_nothing_retrieves_is_raised(options, topic, way, is_late):
+    producer = await minikafka.Producer(**options).start()
+    pending = {await producer.send(topic, b"refused")}
+    if is_late:
+        await producer.flush()
+    if way == "wait":
+        await asyncio.wait(pending)
+    else:
+        next(iter(pending)).add_done_callback(pending.discard)
+    with pytest.raises(InvalidRecord):
+        await producer.close()
+
+
+@pytest.mark.parametrize("in_finally", [False, True])
+@pytest.mark.parametrize("code", [0, None, 3, "message"])
+async def test_only_a_successful_exit_is_replaced(options, topic, code, in_finally):
+    async def with_asyncio(producer):
+        await producer.send(topic, b"refused")
+        if not in_finally:
+            async with producer:
+                sys.exit(code)
+        try:
+            sys.exit(code)
+        finally:
+            await producer.close()
+
+    expected = SystemExit if code else InvalidRecord
+    with pytest.raises(expected):
+        await with_asyncio(await minikafka.Producer(**options).start())
+    blocking = sync.Producer(**options).start()
+    blocking.send(topic, b"refused")
+    with pytest.raises(expected), contextlib.closing(blocking) if in_finally else blocking:
+        sys.exit(code)
+
+
+def depth_of_error(call, *arguments):
+    with pytest.raises(KafkaError) as raised:
+        call(*arguments)
+    return len(raised.traceback)
+
+
+def test_the_records_of_a_batch_do_not_lengthen_each_others_tracebacks(options, topic):
+    with sync.Producer(**options) as producer:
+        futures = producer.send_many(topic, [b"refused"] * 20)
+        assert len({depth_of_error(each.result) for each in futures}) == 1
+
+
+def test_a_stopped_producer_does_not_lengthen_its_traceback(options, topic):
+    with sync.Producer(**options, transactional_id=topic) as producer:
+        assert len({depth_of_error(producer.send, topic, b"outside") for _ in range(20)}) == 1
 
 
 async def test_a_cancelled_send_does_not_count(options, topic):

@@ -1,0 +1,158 @@
+"""Records keep the order of their calls, and the values that they had then."""
+
+import asyncio
+import random
+import uuid
+from collections import deque
+
+import pytest
+
+from minikafka import KafkaTimeout, Producer, sync
+from minikafka.client.delay.steps import delay_topic_of
+from minikafka.client.produce.call_order import Place
+from minikafka.serializers import json_serializer
+
+
+@pytest.fixture
+def topic(shared_broker):
+    name = f"order-{uuid.uuid4().hex}"
+    shared_broker.create_topic(name, partitions=1)
+    return name
+
+
+def numbers_in(broker, topic):
+    return [int(each.value) for each in broker.records(topic)]
+
+
+def test_the_line_empties_in_one_step_when_its_first_call_ends():
+    lines, done = {}, []
+    with Place(lines, "a") as first, Place(lines, "b") as other:
+        failing, second, third = (Place(lines, "a") for _ in range(3))
+        third.finish_in_turn(lambda: done.append(3))
+        second.finish_in_turn(lambda: done.append(2))
+        other.finish_in_turn(lambda: done.append("other topic"))
+        with failing:
+            pass
+        first.in_turn(lambda: done.append(1))
+        assert (done, lines) == (["other topic", 1], {"a": deque([first, failing, second, third])})
+    assert (done, lines) == (["other topic", 1, 2, 3], {})
+
+
+@pytest.mark.broker_process
+@pytest.mark.parametrize("buffer_memory_bytes", [2000, 1 << 20])
+@pytest.mark.parametrize("seed", range(2))
+async def test_calls_keep_their_order_while_the_topic_is_looked_up_or_the_buffer_is_full(
+    shared_broker, topic, seed, buffer_memory_bytes
+):
+    choose, calls, count = random.Random(seed).choice, [], 0
+    sizes = {"buffer_memory_bytes": buffer_memory_bytes, "batch_size_bytes": 300}
+    async with Producer(**shared_broker.client_options, **sizes, linger_ms=0) as producer:
+        while len(calls) < 100 or not calls[20].done():
+            values = [b"%d" % (count + each) for each in range(choose([1] * 9 + [40]))]
+            call = (
+                producer.send_many(topic, values) if values[1:] else producer.send(topic, *values)
+            )
+            calls.append(asyncio.create_task(call))
+            count += len(values)
+            await asyncio.sleep(0 if len(calls) < 500 else 0.01)
+        await asyncio.gather(*calls)
+        assert not producer._running.lines
+    assert numbers_in(shared_broker, topic) == list(range(count))
+
+
+@pytest.mark.broker_process
+async def test_delayed_records_keep_the_order_of_their_calls(shared_broker, topic):
+    calls = []
+    async with Producer(**shared_broker.client_options) as producer:
+        while len(calls) < 50 or not calls[0].done():
+            call = producer.send_later(topic, b"%d" % len(calls), delay_s=3000)
+            calls.append(asyncio.create_task(call))
+            await asyncio.sleep(0 if len(calls) < 20 else 0.001)
+        await asyncio.gather(*calls)
+    assert numbers_in(shared_broker, delay_topic_of(topic)) == list(range(len(calls)))
+
+
+@pytest.mark.broker_process
+async def test_a_call_that_fails_or_is_cancelled_lets_the_later_ones_pass(shared_broker, topic):
+    async with Producer(**shared_broker.client_options) as producer:
+        arguments = [(b"0",), ("text",), (b"2", None, None, 9), (b"3",), (b"4",), (b"5",)]
+        calls = [asyncio.create_task(producer.send(topic, *each)) for each in arguments]
+        await asyncio.sleep(0)
+        calls[0].cancel()
+        calls[4].cancel()
+        results = await asyncio.gather(*calls, return_exceptions=True)
+    assert [type(each) for each in results[1:3]] == [TypeError, ValueError]
+    assert numbers_in(shared_broker, topic) == [3, 5]
+
+
+@pytest.mark.broker_process
+async def test_a_missing_topic_holds_up_no_other_topic(shared_broker, topic):
+    async with Producer(**shared_broker.client_options) as producer:
+        with Place(producer._running.lines, "missing"):
+            await producer.send_and_wait(topic, b"1")
+    assert numbers_in(shared_broker, topic) == [1]
+
+
+@pytest.mark.broker_process
+async def test_the_wait_behind_an_earlier_call_ends_and_its_record_is_dropped(shared_broker, topic):
+    async with Producer(**shared_broker.client_options) as producer:
+        await producer.partitions_for(topic)
+        producer._max_block_ms = 10
+        with Place(producer._running.lines, topic), pytest.raises(KafkaTimeout):
+            await producer.send(topic, b"1")
+        await producer.send(topic, b"2")
+    assert numbers_in(shared_broker, topic) == [2]
+
+
+def reused_buffer(view=lambda buffer: buffer):
+    buffer = bytearray(1)
+    for buffer[0] in b"123":
+        yield view(buffer)
+
+
+def reused_list():
+    numbers = [[0]]
+    for numbers[0][0] in 1, 2, 3:
+        yield numbers
+
+
+async def send_many(broker, is_blocking, options, *arguments, **keywords):
+    if is_blocking:
+        with sync.Producer(**broker.client_options, **options) as producer:
+            producer.send_many(*arguments, **keywords)
+    else:
+        async with Producer(**broker.client_options, **options) as producer:
+            await producer.send_many(*arguments, **keywords)
+
+
+@pytest.mark.broker_process
+@pytest.mark.parametrize("is_blocking", [False, True])
+@pytest.mark.parametrize(
+    ("generate", "serializer", "form"),
+    [
+        (reused_buffer, None, b"%d"),
+        (lambda: reused_buffer(memoryview), None, b"%d"),
+        (reused_list, json_serializer, b"[[%d]]"),
+    ],
+)
+async def test_a_generator_may_reuse_its_object(
+    shared_broker, topic, is_blocking, generate, serializer, form
+):
+    options = {"key_serializer": serializer, "value_serializer": serializer}
+    await send_many(shared_broker, is_blocking, options, topic, generate())
+    await send_many(shared_broker, is_blocking, options, topic, generate(), keys=generate())
+    each = [form % number for number in (1, 2, 3)]
+    expected = [(None, value) for value in each] + [(value, value) for value in each]
+    assert [(record.key, record.value) for record in shared_broker.records(topic)] == expected
+
+
+@pytest.mark.broker_process
+@pytest.mark.parametrize("is_blocking", [False, True])
+async def test_a_generator_needs_as_many_values_as_there_are_keys(
+    shared_broker, topic, is_blocking
+):
+    shared = iter([b"7", b"8"])
+    for values, keys in (reused_buffer(), [b"k"] * 2), (reused_buffer(), [b"k"] * 4), (shared,) * 2:
+        with pytest.raises(ValueError, match="keys for"):
+            await send_many(shared_broker, is_blocking, {}, topic, values, keys=keys)
+    assert numbers_in(shared_broker, topic) == [1, 2, 1, 2, 3]
