@@ -36,8 +36,11 @@ class Scene(NamedTuple):
             pytest.fail("\n".join([self.title, *difference]), pytrace=False)
 
 
-def scenes(file: Path) -> pytest.MarkDecorator:
-    """Run a test once for each scene of a file: its argument `scene`."""
-    found = [part.partition("\n") for part in file.read_text().removeprefix("# ").split("\n\n# ")]
-    parts = [Scene(file, title, text.rstrip("\n")) for title, _, text in found]
+def scenes(*files: Path) -> pytest.MarkDecorator:
+    """Run a test once for each scene of these files: its argument `scene`."""
+    parts: list[Scene] = []
+    for file in files:
+        for part in file.read_text().removeprefix("# ").split("\n\n# "):
+            title, _, text = part.partition("\n")
+            parts.append(Scene(file, title, text.rstrip("\n")))
     return pytest.mark.parametrize("scene", parts, ids=[each.title for each in parts])
