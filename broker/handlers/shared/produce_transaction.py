@@ -137,12 +137,15 @@ class BeginningRequest:
     def _refuse_unasked(self) -> list[RefusedPartition]:
         """Refuse the partitions that this broker has begun to lead during the wait.
 
-        The question did not name them, so an append would fail with INVALID_TXN_STATE, and end the
-        transaction. They get the error that they would have got at once, which producers retry.
+        The question was not about them, even if it named a deleted topic's partition of that name.
+        So an append would fail with INVALID_TXN_STATE, and end the transaction. They get the error
+        that they would have got at once, which producers retry.
         """
         refused: list[RefusedPartition] = []
         for batch in list(_find_first_batches(self._request, self._context)):
-            if batch.partition.log_name not in self._first:
+            asked = self._first.get(batch.partition.log_name)
+            if asked is None or asked.partition is not batch.partition:
+                self._first.pop(batch.partition.log_name, None)
                 result = AppendResult(ErrorCode.NOT_LEADER_OR_FOLLOWER)
                 refused.append(self._take_out(batch, result))
         return refused

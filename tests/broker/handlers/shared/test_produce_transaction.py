@@ -19,6 +19,7 @@ from minikafka.protocol.markers import Marker
 
 from ....support.parts import parts_of
 from ....support.waiting import until
+from ...group.moving import recreate
 from ...in_process import RawClient, ServedNode, batch_of, produce_request, serving
 
 VERIFIES, ADDS = 11, 12
@@ -254,6 +255,22 @@ async def test_a_partition_that_gets_its_leader_during_the_question_can_be_tried
     assert await sent(node, 1, index=1, version=version) is ErrorCode.NOT_ENOUGH_REPLICAS
     for sequence in range(2):
         assert await sent(node, sequence, index=1, version=version) is ErrorCode.NONE
+
+
+@pytest.mark.parametrize("version", [VERIFIES, ADDS])
+async def test_a_topic_that_is_replaced_during_the_question_can_be_tried_again(
+    node: ServedNode, coordinator: Coordinator, version: int
+) -> None:
+    coordinator.is_waiting = True
+    client = await node.connect()
+    client.send(request_of(), version)
+    await until(lambda: coordinator.questions)
+    await recreate(node)
+    coordinator.is_waiting = False
+    coordinator.answer()
+    (topic,) = (await client.receive(ProduceRequest, version)).responses
+    assert topic.partition_responses[0].error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER
+    assert await sent(node, 0, version=version) is ErrorCode.NONE
 
 
 async def test_each_partition_that_the_question_did_not_name_waits_for_its_refused_batch(
