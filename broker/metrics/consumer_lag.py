@@ -72,6 +72,7 @@ class Reader(NamedTuple):
 
     kind: Kind
     group_id: str
+    topic_id: bytes
     position: Position
     finished: int = 0
     """The number of records above the position that the group has finished."""
@@ -92,8 +93,8 @@ class ConsumerLag:
     def __init__(self, replicas: ReplicaManager, leaders: OtherLeaders) -> None:
         self._replicas = replicas
         self._leaders = leaders
-        self._searches: dict[Position, _Search] = {}
-        """The results of the last measurement, by committed offset."""
+        self._searches: dict[tuple[bytes, Position], _Search] = {}
+        """The results of the last measurement, by topic id and committed offset."""
 
     async def add(self, page: Page, readers: Sequence[Reader], now_ms: int) -> None:
         """Add the offsets and the lag of these readers; `now_ms` is wall clock time."""
@@ -102,17 +103,18 @@ class ConsumerLag:
             partitions.add(reader.position[0])
             await page.pause()
         ends = await self._end_offsets(partitions)
-        searches: dict[Position, _Search] = {}
+        searches: dict[tuple[bytes, Position], _Search] = {}
         sums = Counter[tuple[Family, str, str]]()
-        for kind, group_id, position, finished in readers:
+        for kind, group_id, topic_id, position, finished in readers:
             (topic, index), offset = position
             row: dict[Family, float] = {kind.offset: offset}
             end_offset = ends.get((topic, index))
             if end_offset is not None:
                 row[kind.lag] = lag_of(offset, end_offset, finished)
-                if position not in searches:
-                    searches[position] = await self._search(page, position, end_offset, now_ms)
-                search = searches[position]
+                if (key := (topic_id, position)) not in searches:
+                    last = self._searches.get(key)
+                    searches[key] = await self._search(page, position, last, end_offset, now_ms)
+                search = searches[key]
                 timestamp = search.timestamp if search.offset < end_offset else now_ms
                 if timestamp != NO_TIMESTAMP:
                     row[kind.lag_seconds] = max(now_ms - timestamp, 0) / 1000
@@ -141,14 +143,13 @@ class ConsumerLag:
         return known | await self._leaders.end_offsets(partitions - led_here.keys())
 
     async def _search(
-        self, page: Page, position: Position, end_offset: int, now_ms: int
+        self, page: Page, position: Position, last: _Search | None, end_offset: int, now_ms: int
     ) -> _Search:
         """Search for the first unread record from a committed offset on."""
         name, offset = position
         partition = self._replicas.find(*name)
         if partition is not None:
             offset = max(offset, partition.log.log_start_offset)
-        last = self._searches.get(position)
         if last is not None and offset <= last.offset <= end_offset:
             if now_ms < last.expires_ms:
                 return last
@@ -178,10 +179,10 @@ async def committed_readers(page: Page, groups: Iterable[GroupState]) -> list[Re
     readers: list[Reader] = []
     for state in groups:
         readers += [
-            Reader(COMMITTED, state.group.group_id, ((topic, index), committed.offset))
+            Reader(COMMITTED, state.group.group_id, found.topic_id, ((topic, index), found.offset))
             for topic, indexes in state.offsets.by_topic().items()
             for index in indexes
-            if (committed := state.offsets.find(topic, index)) is not None
+            if (found := state.offsets.find(topic, index)) is not None
         ]
         await page.pause()
     return readers
@@ -198,7 +199,7 @@ async def share_readers(
         if state.start_offset >= 0 and key.topic_id in topic_names:
             position = (topic_names[key.topic_id], key.partition), state.start_offset
             finished = state.summary().delivery_complete_count
-            readers.append(Reader(SHARED, key.group_id, position, finished))
+            readers.append(Reader(SHARED, key.group_id, key.topic_id, position, finished))
         await page.pause()
     return readers
 

@@ -13,6 +13,7 @@ from minikafka.protocol.rewrite import rewrite
 from ...support.parts import parts_of
 from ...support.waiting import until
 from ..clusters import Cluster
+from ..group.moving import recreate
 from ..in_process import ServedNode, SetClock, batch_of, serving
 from .pages import commit, samples_of
 
@@ -58,6 +59,18 @@ async def test_the_lag_in_seconds_is_the_age_of_the_first_unread_record(tmp_path
             ages.append((await samples_of(node.node)).value(SECONDS, **labels))
             clock.now += 1000
     assert ages == [40, 31, 22, 23, 0]
+
+
+async def test_a_new_topic_does_not_inherit_the_age_of_a_deleted_one(tmp_path):
+    clock, ages = SetClock(), list[float]()
+    async with serving(tmp_path / "node", clock=clock, metrics="127.0.0.1:0") as node:
+        await node.create("orders")
+        for age_s in (40, 5):
+            await recreate(node)
+            await node.produce("orders", batch_of(timestamps=(clock.now - age_s * 1000,)))
+            await commit(node, "kitchen", "orders", 0)
+            ages.append((await samples_of(node.node)).value(SECONDS, **LABELS))
+    assert ages == [40, 5]
 
 
 async def test_a_topic_with_append_times_counts_from_the_append(tmp_path):
