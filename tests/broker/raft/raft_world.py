@@ -135,12 +135,16 @@ class World:
         log = RaftLog()
         log.append(node.disk.batches)
         me = ReplicaKey(node_id, node.disk.directory_id)
-        random = Random(self.random.random())
+        random = self.random_of(node_id)
         node.raft = Raft(me, self.directories, node.disk.vote, log, random, self.timeouts)
         node.applied = []
         is_replaced = len(node.disks) > 1
         effects = node.raft.start(self.now_ms, self.initial_records, cluster_exists=is_replaced)
         self.perform(node, effects)
+
+    def random_of(self, node_id):
+        """Return the generator for a new run of a node."""
+        return Random(self.random.random())
 
     def crash(self, node_id, durable_batches=0):
         """Stop a node. Only the first `durable_batches` of an unfinished write are on disk."""
