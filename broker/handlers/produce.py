@@ -11,7 +11,8 @@ flush and for followers. If the batches of one request take longer than a time s
 ones follow in later turns, and the connection's next requests wait for them.
 
 NOT_LEADER_OR_FOLLOWER means that another broker leads the partition; the response names it. If the
-leader changes while a batch waits for acknowledgements, the batch may be stored or not.
+leader changes while a batch waits for acknowledgements, the batch may be stored or not. A leader
+rules out a successor before it responds with OUT_OF_ORDER_SEQUENCE_NUMBER.
 """
 
 import logging
@@ -50,6 +51,7 @@ FIRST_VERSION_WITH_ZSTD = 7
 ATTRIBUTES_LOW_BYTE = CRC_END + 1
 
 _NOT_LEADER = int(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+_OUT_OF_ORDER = ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
 _NOT_LOGGED = (
     ErrorCode.NOT_LEADER_OR_FOLLOWER,
     ErrorCode.KAFKA_STORAGE_ERROR,
@@ -283,6 +285,28 @@ class ProduceWait:
                 for _, partition, result in results:
                     if partition is not None:
                         _fail_unacknowledged(partition, result)
+        # A former leader lacks the batches that its successor has stored, so it sees a gap before
+        # the next one. If it said so, librdkafka would renumber batches that may be stored, and
+        # aiokafka would fail all further records of the partition.
+        gaps = [
+            (partition, result)
+            for results in self._topics.values()
+            for _, partition, result in results
+            if partition is not None and result.error_code == _OUT_OF_ORDER
+        ]
+        if gaps:
+            partitions = {partition for partition, _ in gaps}
+            self._context.confirmations.confirm(partitions, partial(self._confirmed, gaps))
+        else:
+            self._respond()
+
+    def _confirmed(self, gaps: list[tuple[Partition, AppendResult]], leads: bool) -> None:
+        if not leads:
+            for partition, result in gaps:
+                result.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER, f"{partition} may have a new leader")
+        self._respond()
+
+    def _respond(self) -> None:
         if self._acks:
             self._exchange.answer(self._response())
         elif failed := self._first_failure():

@@ -8,6 +8,7 @@ import pytest
 
 from minikafka import AdminClient, Consumer, KafkaTimeout, NewTopic, Producer
 from minikafka.broker.replica.in_sync import InSync
+from minikafka.broker.replica.lease.confirmation import Confirmations
 from minikafka.protocol.api import (
     end_txn,
     find_coordinator,
@@ -126,6 +127,13 @@ async def write_in_doubt(nodes: FormerLeader, producer: Producer):
     return delivery
 
 
+@pytest.fixture
+def no_confirmations(monkeypatch):
+    """A former leader refuses a batch as out of order, as in Apache Kafka."""
+    monkeypatch.setattr(Confirmations, "confirm", lambda _, partitions, done: done(True))
+
+
+@pytest.mark.usefixtures("no_confirmations")
 def test_a_batch_keeps_its_number_when_a_former_leader_refuses_it():
     async def test(nodes: FormerLeader) -> None:
         await nodes.create()
@@ -139,6 +147,7 @@ def test_a_batch_keeps_its_number_when_a_former_leader_refuses_it():
     FormerLeader().run(test)
 
 
+@pytest.mark.usefixtures("no_confirmations")
 def test_a_batch_may_have_been_written_if_only_a_former_leader_responds():
     async def test(nodes: FormerLeader) -> None:
         await nodes.create()
