@@ -1,7 +1,9 @@
 """Searches for a schedule under which a reader's code breaks a rule, and shrinks it.
 
-The last failure comes first. Then each part of the exercise plays a schedule without failures, its
-hard cases, and random schedules. Their seeds are fixed, so the same code gets the same story.
+Each part of the exercise plays a schedule without failures, its hard cases, and random schedules.
+Their seeds are fixed, so the same code gets the same story. The last failure comes first in its
+part, so that the story stays while the reader works on it. It also breaks the rules of earlier
+parts if the code does, so it must not come before them.
 """
 
 from collections.abc import Iterator
@@ -48,13 +50,12 @@ class Search:
 
     def run(self, last_failure: str) -> Iterator[Event]:
         """Yield the events; a story is the last one."""
-        if (last := self._parse(last_failure)) and self._play(last):
-            story = self._story(last)
-            note = "This comes from replaying your last failure; the other parts were not checked."
-            yield story._replace(title=f"{story.title} {note}")
-            return
+        last = self._parse(last_failure)
         done, total = 0, sum(each.schedules for each in self._world.PARTS)
         for number, part in enumerate(self._world.PARTS, 1):
+            if last and last.part == number and self._play(last):
+                yield self._story(last)
+                return
             stories: list[Story] = []
             since_first = 0
             for index, failed in enumerate(self._attempts(number)):

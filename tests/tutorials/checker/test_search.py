@@ -72,11 +72,18 @@ def test_a_fenced_broker_that_is_in_sync_again_is_blamed_on_the_controller():
 
 
 @pytest.mark.parametrize(("chapter", "name"), [(9, "commits-old-epoch"), (10, "asks-only-once")])
-def test_the_last_failure_is_played_first(chapter: int, name: str):
+def test_the_last_failure_is_played_first_in_its_part(chapter: int, name: str):
     source = mistaken(name)
     first = story_of(chapter, source)
-    (again,) = search(chapter, source, first.schedule)
-    assert again.steps == first.steps
+    *_, before, again = search(chapter, source, first.schedule)
+    assert isinstance(before, str), "the claim of the previous part, and no search after it"
+    assert again == first
+
+
+def test_the_last_failure_does_not_hide_that_of_an_earlier_part():
+    last = story_of(9, mistaken("commits-old-epoch"))
+    assert last.title == "Part 3 fails."
+    assert story_of(9, naive(9), last.schedule) == story_of(9, naive(9))
 
 
 @pytest.mark.parametrize(
