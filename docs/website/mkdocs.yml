@@ -19,6 +19,12 @@ theme:
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
 
+plugins:
+  - search:
+      # A result must have all words of a query. So the default separator is extended by "?", and by the words that
+      # only make a query a question.
+      separator: '[\s\-_,:!?=\[\]()\\"`/]+|\.(?!\d)|\b(?:[Ww]h(?:y|at|ere|en|ich)|[Hh]ow|[Dd]o(?:es)?|[Ii]s|[Aa]re|[Cc]an|[Ss]hould|[Mm]y|[Ii]|[Aa]n?|[Tt]he)(?=\s)'
+
 extra_css:
   - site.css
 extra_javascript:

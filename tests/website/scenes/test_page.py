@@ -43,6 +43,22 @@ WATCH_THE_LEDGER = """() => {
     new MutationObserver(() => shown.add(document.querySelector(".ledger")?.textContent ?? ""))
         .observe(document.body, { subtree: true, childList: true, characterData: true });
 }"""
+HOLD_THE_NODES = """const { postMessage } = Worker.prototype;
+const { setTimeout } = window;
+let held = [];
+Worker.prototype.postMessage = function (message) {
+    if (held && message.request?.[2] === "/api/cluster") held.push([this, message]);
+    else postMessage.call(this, message);
+};
+let ticks = 0;
+window.setTimeout = (callback, ms) => setTimeout(() => {
+    if (held?.length && ++ticks === 3) {
+        for (const [worker, message] of held) postMessage.call(worker, message);
+        held = null;
+    }
+    callback();
+}, ms);"""
+"""Holds the first request for /api/cluster back until the picture's timer has run three times."""
 FAIL_AFTER_THE_END = """const { terminate } = Worker.prototype;
 Worker.prototype.terminate = function () {
     terminate.call(this);
@@ -150,6 +166,29 @@ def test_a_failed_download_is_reported(site):
     expect(scene.locator(".picture")).to_be_visible()
 
 
+def test_a_download_that_hangs_can_be_tried_again(site):
+    page = site.open("scenes/index.html?scene=failover&language=en")
+    page.clock.install()
+    page.context.route("**/runtime/*", lambda route: None)
+    button(page, "Start the cluster").click()
+    expect(page.get_by_role("status")).to_contain_text("Starting Python")
+    page.clock.fast_forward("01:00")
+    page.context.unroute_all(behavior="ignoreErrors")
+    button(page, "Reload").click()
+    button(page, "Start the cluster").click()
+    expect(button(page, "Write a record")).to_be_visible()
+
+
+def test_records_move_although_the_first_answer_about_the_nodes_is_late(site):
+    page = site.open("scenes/index.html?scene=failover&language=en", HOLD_THE_NODES)
+    errors = []
+    page.on("pageerror", lambda error: errors.append(str(error)))
+    button(page, "Start the cluster").click()
+    button(page, "Keep writing").click()
+    expect(page.locator(".ledger")).to_contain_text(re.compile(r"[1-9] acknowledged"))
+    assert errors == []
+
+
 @pytest.mark.parametrize("folder", ["scenes", "scenes/exercise"])
 def test_both_languages_have_the_same_texts(site, folder):
     names = site.open(f"{folder}/index.html").evaluate(
@@ -241,9 +280,46 @@ def test_only_the_checked_code_has_a_verdict(site):
     button(page, "Check").click()
     expect(page.get_by_role("alert")).to_be_visible()
     editor.press("x")
-    expect(page.get_by_role("alert")).to_be_visible()  # The reader corrects the code with it.
-    button(page, "Start over").click()
     expect(verdict).to_have_count(0)
+    expect(page.locator(".moves")).to_be_visible()  # The reader corrects the code with them.
+    button(page, "Start over").click()
+    expect(page.locator(".earlier, .changed, .moves")).to_have_count(0)
+
+
+def test_the_failures_of_earlier_code_are_marked_in_all_editors(site):
+    page = site.open("tutorials/09_controller.html")
+    *frames, last = (page.frame_locator("iframe").nth(index) for index in range(3))
+    for frame, source in zip(frames, ("if", naive(9)), strict=True):
+        frame.get_by_role("textbox").fill(source)
+        button(frame, "Check").click()
+        expect(frame.locator(".broken")).to_be_visible()
+    last.get_by_role("textbox").fill(solved(9))
+    for frame in frames:
+        expect(frame.locator(".earlier")).to_contain_text("An earlier version of your code")
+        expect(frame.locator(".broken")).to_have_count(0)
+        expect(frame.locator("#result")).not_to_contain_text("fails.")
+    expect(frames[1].locator(".moves")).to_be_visible()
+
+
+def test_after_a_new_start_the_first_part_fails(site):
+    page = site.open("scenes/exercise/index.html")
+    page.on("dialog", lambda dialog: dialog.accept())
+    page.get_by_role("textbox").fill(mistaken("commits-old-epoch"))
+    for part in (3, 1):
+        button(page, "Check").click()
+        expect(page.get_by_text(f"Part {part} fails.")).to_be_visible()
+        button(page, "Start over").click()
+
+
+def test_a_check_that_is_interrupted_says_so(site):
+    page = site.open("scenes/exercise/index.html")
+    editor = page.get_by_role("textbox")
+    button(page, "Check").dblclick()
+    expect(page.get_by_role("status")).to_contain_text("Stopped")
+    button(page, "Check").click()
+    editor.press("Space")
+    expect(button(page, "Check")).to_be_visible()
+    expect(page.get_by_role("status")).to_contain_text("Check it again")
 
 
 def test_code_that_sleeps_is_reported_as_stopped(site):
@@ -309,6 +385,17 @@ def search(site: Site, path: str, words: str) -> list[str]:
 @pytest.mark.parametrize("words", ["consumer gets no messages", "not receiving messages"])
 def test_a_search_for_a_symptom_finds_its_remedy(site, words):
     assert search(site, "index.html", words)[0].startswith("troubleshooting.html#a-consumer")
+
+
+@pytest.mark.parametrize(
+    ("question", "words"),
+    [
+        ("why does my consumer read nothing?", "consumer read nothing"),
+        ("How do I replace a disk?", "replace disk"),
+    ],
+)
+def test_a_question_finds_what_its_words_find(site, question, words):
+    assert search(site, "index.html", question) == search(site, "index.html", words)
 
 
 def test_a_search_finds_pages_in_the_language_of_the_reader(site):

@@ -124,8 +124,10 @@ export class LiveView {
   /** Draw what a step changes; the rest of the page may have a thousand topics. */
   #drawStep() {
     const { current } = this.#player;
-    render(document.querySelector(".stage"), this.#stage(current));
-    render(document.querySelector(".guide"), this.#guide.render(current.state, this.#canKill));
+    const [stage, guide] = document.querySelectorAll(".live > section");
+    if (!stage) return; // A scene shows its still picture until it knows the nodes.
+    render(stage, this.#stage(current));
+    render(guide, this.#guide.render(current.state, this.#canKill));
   }
 
   #choice() {
@@ -353,6 +355,14 @@ export class LiveView {
   /** Show the next step, and wait as long as the speed says. */
   #play() {
     if (this.#isPaused) return;
+    try {
+      this.#showNext();
+    } finally {
+      this.#wait(); // An error in one step must not end the picture.
+    }
+  }
+
+  #showNext() {
     let isNew = this.#next();
     if (!isNew && this.#isSteady && !this.#ledger.isWaiting && !document.hidden) {
       this.#ledger.write().catch(() => {}); // A step shows the failure.
@@ -360,7 +370,6 @@ export class LiveView {
     }
     // Before a leader has reported, the only step is replaced by each state.
     if (isNew || this.#player.current?.number === 0) this.#drawStep();
-    this.#wait();
   }
 
   #wait() {

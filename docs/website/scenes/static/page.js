@@ -18,6 +18,9 @@ import { state } from "./ui/parts.js";
 /** A scene has the `kind` of its cluster, `still(width)` for its picture, and `createView(app)`. */
 const SCENES = { ...partitionScenes, controller: controllerScene, workers: flowScene };
 
+/** After this time, a download may hang. It may also be slow, so the start continues. */
+const SLOW_START_MS = 20_000;
+
 const query = new URLSearchParams(location.search);
 const name = Object.hasOwn(SCENES, query.get("scene")) ? query.get("scene") : "failover";
 const scene = SCENES[name];
@@ -26,11 +29,16 @@ const main = document.getElementById("main");
 let app = null;
 /** The share of the start that is done; null before the click. */
 let loaded = null;
+let isSlow = false;
 let failure = null;
 
 async function start() {
   [loaded, failure] = [0, null];
   redraw();
+  setTimeout(() => {
+    isSlow = true;
+    redraw();
+  }, SLOW_START_MS);
   const connection = new Connection((share) => {
     loaded = share;
     redraw();
@@ -80,14 +88,11 @@ function poster() {
 
 function action() {
   if (!canRun) return state("warning", t("cannotRun"));
-  if (failure !== null) {
-    return [
-      state("error", t("hasFailed", failure.trim().split("\n").at(-1))),
-      h("button", { onclick: () => location.reload() }, t("reload")),
-    ];
-  }
+  const reload = h("button", { onclick: () => location.reload() }, t("reload"));
+  if (failure !== null) return [state("error", t("hasFailed", failure.trim().split("\n").at(-1))), reload];
   if (loaded !== null) {
-    return [h("progress", { value: loaded, "aria-label": t("starting") }), h("small", null, t("starting"))];
+    const progress = h("progress", { value: loaded, "aria-label": t("starting") });
+    return [progress, h("small", null, t(isSlow ? "isSlow" : "starting")), isSlow && reload];
   }
   return [h("button", { class: "main", onclick: start }, t("startCluster")), h("small", null, t("startNote"))];
 }

@@ -110,12 +110,12 @@ function download() {
 
 function update(changes) {
   const { source, claims, loaded, searched, story, at, problem, isRunning, isDone } = Object.assign(run, changes);
-  // Only the checked code has passed. A failure stays on screen, because the reader is correcting it.
+  // A result belongs to the checked code. The steps of a failure stay, because they help to correct it.
   const isChecked = source === editor.text;
   const activity = searched === undefined ? words.loading : words.searching;
   render(document.getElementById("result"),
     h("div", { class: "controls" },
-      h("button", { class: "main", disabled: !canRun, onclick: isRunning ? () => stop() : check },
+      h("button", { class: "main", disabled: !canRun, onclick: isRunning ? () => stop(words.stopped) : check },
         isRunning ? words.stop : words.check),
       h("button", { onclick: download }, words.download),
       h("button", { onclick: reset }, words.reset),
@@ -125,8 +125,9 @@ function update(changes) {
       isChecked && claims.map((claim) => h("p", { class: "holds" }, h("b", null, "ok "), claim)),
       isChecked && isDone && !story && h("p", { class: "holds complete" }, h("b", null, words.complete(chapter))),
       !canRun && h("p", { class: "broken" }, words.cannotRun),
-      problem && h("p", { class: "broken" }, problem)),
-    story && storyView(story, at, (number) => update({ at: number }), words));
+      isChecked && problem && h("p", { class: "broken" }, problem),
+      source !== undefined && !isChecked && h("p", { class: "changed" }, words.changed)),
+    story && storyView(story, isChecked, at, (number) => update({ at: number }), words));
 }
 
 const editor = new Editor(document.querySelector(".editor"), { onChange: edit, onSubmit: check });
@@ -135,7 +136,8 @@ addEventListener("storage", ({ key, newValue }) => {
   if (key !== CODE || newValue === null) return;
   editor.text = newValue;
   showPart();
-  stop(); // The reader works in another frame now, and each Python takes much memory.
+  // The reader works in another frame now, and each Python takes much memory.
+  stop(run.isRunning ? words.stopped : run.problem);
   if (newValue === file.source) forgetCheck();
 });
 document.documentElement.lang = language;

@@ -2,10 +2,14 @@
 
 import { h } from "../ui/dom.js";
 
-/** `at` is the number of the step that is shown, and `goTo(number)` shows another. */
-export function storyView(story, at, goTo, words) {
+/**
+ * `isCurrent` says whether the story is about the code in the editor. `at` is the number of the step that is
+ * shown, and `goTo(number)` shows another.
+ */
+export function storyView(story, isCurrent, at, goTo, words) {
   const { title, legend, steps, problem, hint } = story;
-  const verdict = h("div", { class: "broken", role: "alert" },
+  const verdict = h("div", isCurrent ? { class: "broken", role: "alert" } : { class: "earlier" },
+    !isCurrent && h("p", null, words.earlier),
     h("p", null, h("strong", null, problem)), hint && h("p", null, `${words.hint} ${hint}`));
   if (!steps.length) return verdict;
   const move = (by) => goTo(Math.max(0, Math.min(at + by, steps.length - 1)));
@@ -13,7 +17,7 @@ export function storyView(story, at, goTo, words) {
     if (key === "ArrowLeft" || key === "ArrowRight") move(key === "ArrowLeft" ? -1 : 1);
   };
   return h("section", { onkeydown },
-    h("p", null, h("strong", null, title), " ", h("span", { class: "quiet" }, legend)),
+    h("p", null, isCurrent && h("strong", null, title), " ", h("span", { class: "quiet" }, legend)),
     verdict,
     h("div", { class: "tale" },
       h("div", null,
