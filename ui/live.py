@@ -5,10 +5,14 @@
 
 Both last until the browser closes the page. If the leader of the partition fails, `movements`
 continues with the next one. Apache Kafka does not report these steps: UnsupportedByCluster.
+
+A log does not store the `acks` of its records. So each state also has the `writes` that this server
+has made, and a page calls no other record acknowledged.
 """
 
 import asyncio
 import time
+from collections import deque
 from collections.abc import AsyncGenerator, Iterator
 from dataclasses import asdict, dataclass, field, replace
 from typing import Final
@@ -18,18 +22,33 @@ from ..client.errors import CannotConnect, KafkaError, KafkaTimeout, Unsupported
 from ..client.node_events import NodeEventReader, chapter_of
 from ..protocol.control import Movement, Movements, NodeEvent
 from ..protocol.primitives import NO_EPOCH
+from .changing import ClusterChanger
 from .reading import PART_TIMEOUT_S, ClusterReader, Fields, id_of
 from .source import url_of
 
 EVENTS_POLL_S: Final = 1.0
 MOVEMENTS_POLL_S: Final = 0.4
+MAX_WRITES: Final = 100
 
 
 class LiveReader:
     """Follows the events and the movements of a cluster."""
 
-    def __init__(self, reader: ClusterReader) -> None:
+    def __init__(self, reader: ClusterReader, changer: ClusterChanger) -> None:
         self._reader = reader
+        self._changer = changer
+        self._writes: deque[tuple[tuple[str | None, int], Fields]] = deque(maxlen=MAX_WRITES)
+        """The latest acknowledged records, each after its topic's id and its partition."""
+
+    async def produce(self, topic: str, body: Fields) -> Fields:
+        """Write a record with `ClusterChanger.produce`, and note its `acks` for all pages."""
+        written = await self._changer.produce(topic, body)
+        cluster, _ = await self._reader.connect()
+        if found := cluster.topics.get(topic):
+            write = {"offset": written["offset"], "epoch": written["leader_epoch"]}
+            write["is_early"] = body.get("acks") == 1
+            self._writes.append(((id_of(found), written["partition"]), write))
+        return written
 
     async def events(self) -> AsyncGenerator[Fields]:
         """Yield the recent events of all nodes, and then the new ones.
@@ -66,7 +85,8 @@ class LiveReader:
             if found is not None and tracker.is_of_new_topic(found):
                 found = None  # It has to wait for new metadata, which have the topic's id.
             for state in tracker.advance(found):
-                yield state
+                key = state["topic_id"], index
+                yield state | {"writes": [each for place, each in self._writes if place == key]}
             await asyncio.sleep(MOVEMENTS_POLL_S)
             if found is None and tracker.leader is not None:
                 self._reader.forget_leaders()

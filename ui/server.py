@@ -166,7 +166,7 @@ class UiServer:
         self._picture = PictureReader(reader, self._group_reader)
         self._experiments = Experiments(reader, self._changer, is_allowed=bool(settings.nodes_url))
         self._flow = FlowControl(reader, self._changer, is_allowed=bool(settings.nodes_url))
-        self._live = LiveReader(reader)
+        self._live = LiveReader(reader, self._changer)
         self._queues = QueueReader(reader)
         self._streams = Streams()
 
@@ -413,7 +413,7 @@ class UiServer:
 
     async def _produce(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)
-        return await self._change(self._changer.produce(request.match_info["name"], body))
+        return await self._change(self._live.produce(request.match_info["name"], body))
 
     async def _resend(self, request: web.Request) -> web.StreamResponse:
         name, body = request.match_info["name"], await body_of(request)

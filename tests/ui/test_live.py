@@ -44,7 +44,7 @@ async def test_an_event_that_arrives_late_is_not_lost(monkeypatch):
     reader = SimpleNamespace(read=AsyncMock(side_effect=answers), close=AsyncMock())
     monkeypatch.setattr(live, "NodeEventReader", lambda cluster, on_problem: reader)
     cluster = SimpleNamespace(connect=AsyncMock(return_value=(None, None)))
-    async with aclosing(LiveReader(cluster).events()) as events:
+    async with aclosing(LiveReader(cluster, None).events()) as events:
         assert [(await anext(events))["events"][0]["node"] for _ in answers] == [1, 2]
 
 
@@ -87,6 +87,25 @@ async def test_deleted_records_are_a_state_although_no_end_moves(page, shared_br
             if state["start"]:
                 break
     assert (state["start"], state["ends"]) == (1, {"1": 2})
+
+
+async def test_a_state_has_the_acks_of_the_writes_to_its_partition_and_topic(page):
+    async def writes(index: int) -> list[dict[str, Any]]:
+        async with page.session.get(f"{path}/partitions/{index}/live") as response:
+            return (await anext(values_of(response)))["writes"]
+
+    path, topic = "/api/topics/written", {"name": "written", "partitions": 2}
+    assert (await page.request("POST", "/api/topics", topic)).status == 200
+    for acks in (1, "all"):
+        await page.request("POST", f"{path}/messages", {"partition": 1, "acks": acks})
+    assert await writes(0) == []
+    assert await writes(1) == [
+        {"offset": 0, "epoch": 0, "is_early": True},
+        {"offset": 1, "epoch": 0, "is_early": False},
+    ]
+    assert (await page.request("DELETE", path)).status == 200
+    assert (await page.request("POST", "/api/topics", topic)).status == 200
+    assert await writes(1) == []
 
 
 async def test_the_stream_of_a_deleted_topic_ends(page):
@@ -137,7 +156,7 @@ async def test_a_topic_that_is_created_again_does_not_lose_records(monkeypatch):
         find_partition=AsyncMock(return_value=partition),
         forget_leaders=lambda: setattr(topic, "id", b"2" * 16),  # New metadata have the new id.
     )
-    async with aclosing(LiveReader(cluster).movements("orders", 0)) as states:
+    async with aclosing(LiveReader(cluster, None).movements("orders", 0)) as states:
         found = [await anext(states) for _ in range(2)]
     assert [state["topic_id"][:2] for state in found] == ["31", "32"]
     assert [state["watermark"] for state in found] == [2, 0]

@@ -46,7 +46,7 @@ class Server:
         self._group_reader = GroupReader(reader)
         self._records = RecordReader(reader)
         self._changer = ClusterChanger(reader)
-        self._live = LiveReader(reader)
+        self._live = LiveReader(reader, self._changer)
         self._flow = FlowControl(reader, self._changer, is_allowed=True)
         self._requests: dict[int, asyncio.Task[None]] = {}
         self._replies: list[Fields] = []
@@ -128,7 +128,7 @@ class Server:
                 await self.simulation.ready()
                 await self._flow.change("start", {})
             case ["topics", name, "messages"]:
-                return await self._changer.produce(name, body)
+                return await self._live.produce(name, body)
             case ["nodes", node_id, "kill" | "pause" | "resume" | "start" as action]:
                 self.simulation.change_node(int(node_id), action)
             case ["links"]:
@@ -151,7 +151,7 @@ class Server:
         async with AdminClient(bootstrap_servers=simulation.bootstrap) as admin:
             await admin.create_topics([NewTopic(TOPIC, replica_assignments={0: replicas})])
         for number in range(FIRST_RECORDS):
-            await self._changer.produce(TOPIC, {"value": {"text": f"order {number}"}})
+            await self._live.produce(TOPIC, {"value": {"text": f"order {number}"}})
 
 
 def _unknown(path: list[str]) -> ValueError:
