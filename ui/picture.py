@@ -176,7 +176,7 @@ class PictureReader:
     ) -> Fields | None:
         """Return a group with only these partitions; None if it reads none of them.
 
-        While its coordinator does not answer, a group stays as it was drawn last.
+        While its coordinator does not answer, a group stays as it was drawn last, but `is_old`.
         """
         reading = self._reader.shared(
             f"group {group_id}",
@@ -184,10 +184,11 @@ class PictureReader:
             lambda found: _age_s(len(found[1])),
         )
         answer = await or_nothing(reading, 2 * PART_TIMEOUT_S)
-        found = (
-            described_group(group_id, *answer, ends, ()) if answer else self._groups.get(group_id)
-        )
-        if found is None:
+        if answer:
+            found = described_group(group_id, *answer, ends, ())
+        elif last := self._groups.get(group_id):
+            found = last | {"is_old": True}
+        else:
             return None
         rows = [each for each in found["partitions"] if (each["topic"], each["partition"]) in names]
         return found | {"partitions": rows} if rows else None

@@ -11,22 +11,25 @@ from contextlib import contextmanager
 from itertools import count
 from typing import Any
 
-from playwright.sync_api import Browser, sync_playwright
+from playwright.sync_api import Browser, Page, sync_playwright
 
 from minikafka import AdminClient, NewTopic
 from minikafka.docs.website.scenes.server import TOPIC, Server
 from minikafka.ui.experiments import TOPIC_CONFIGS
+from minikafka.ui.picture import PictureReader, Selection
 from minikafka.ui.server import STATIC
 
 from .browser import ARGUMENTS, PROGRAM
+from .real_logs import Record
 
 URL = "http://127.0.0.1/"
 """The test answers all requests for it, so the browser opens no connection."""
 SLICE_S = 0.25
 MAX_WAIT_S = 120
+IDS_PER_PAGE = 1_000_000
 BRIDGE = """
     const [outbox, receivers] = [[], new Map()];
-    let count = 0;
+    let count = %d;
     const request = (method, url, body, receive) => {
         receivers.set(++count, receive);
         outbox.push([count, method, url.slice(1), body ?? "{}"]);
@@ -59,6 +62,10 @@ BRIDGE = """
 class SmallTopicServer(Server):
     """Its partition is empty at first, and retention keeps about ten records."""
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._picture = PictureReader(self._reader, self._group_reader)
+
     async def _prepare_partition(self) -> None:
         async with AdminClient(bootstrap_servers=self.simulation.bootstrap) as admin:
             topic = NewTopic(TOPIC, replica_assignments={0: [1, 2, 3]}, configs=TOPIC_CONFIGS)
@@ -69,6 +76,10 @@ class SmallTopicServer(Server):
             return await self._topic_reader.list_topics()
         if path == ["groups"]:
             return await self._group_reader.list_groups()
+        if path[0] == "picture":
+            picture, selection = self._picture, Selection.parse(query)
+            describe = picture.describe_groups if path[1:] else picture.describe_partitions
+            return await describe(selection)
         return await super()._read(path, query)
 
 
@@ -78,26 +89,39 @@ class SimulatedPage:
     def __init__(self, browser: Browser, pool: ThreadPoolExecutor, **options: Any) -> None:
         self.acknowledged: dict[str, int] = {}
         """The offset of each record that the page has written, by its text."""
+        self.responses: set[Record] = set()
+        """The same records, as the logs identify them."""
+        self.after_slice: Callable[[], None] = lambda: None
+        self.errors: list[str] = []
+        """The errors that scripts have not caught."""
         self._pool = pool  # Playwright has the event loop of the test's thread.
         self._server = pool.submit(SmallTopicServer).result()
+        self.simulation = self._server.simulation
         self._ids = count(-1, -1)
         self._texts: dict[int, str] = {}
         self._replies: dict[int, Any] = {}
-        self.page = page = browser.new_context(**options).new_page()
+        self._context = lambda: browser.new_context(**options)
+        self.pages: list[Page] = []
+        self.page = self.add_page()
+
+    def add_page(self) -> Page:
+        """Return a page in another browser context, which shows the same cluster."""
+        page = self._context().new_page()
+        page.on("pageerror", lambda error: self.errors.append(error.stack))
         page.clock.install(time=0)
         page.clock.pause_at(1)
-        page.add_init_script(BRIDGE)
+        page.add_init_script(BRIDGE % (len(self.pages) * IDS_PER_PAGE))
         page.route(URL, lambda route: route.fulfill(path=STATIC / "index.html"))
         page.route(
             f"{URL}static/**",
             lambda route: route.fulfill(path=STATIC.parent / route.request.url.removeprefix(URL)),
         )
-        self._is_open = False
+        self.pages.append(page)
+        return page
 
-    def open(self, view: str) -> None:
-        """Show a view, such as "live/orders/0"."""
-        self.page.goto(f"{URL}#/{view}")
-        self._is_open = True
+    def open(self, view: str, page: Page | None = None) -> None:
+        """Show a view, such as "live/orders/0"; by default, on the first page."""
+        (page or self.page).goto(f"{URL}#/{view}")
 
     def request(self, method: str, path: str, body: Any = None) -> Any:
         """Send a request past the page, and return the value of its reply."""
@@ -132,10 +156,13 @@ class SimulatedPage:
                 if each["id"] < 0:
                     self._replies[each["id"]] = json.loads(each["text"])
                 elif (text := self._texts.pop(each["id"], None)) and each["status"] == 200:
-                    self.acknowledged[text] = json.loads(each["text"])["offset"]
-            if self._is_open:
-                self.page.clock.run_for(int(SLICE_S * 1000))
-                for request in self.page.evaluate("exchange", replies):
+                    response = json.loads(each["text"])
+                    self.acknowledged[text] = response["offset"]
+                    self.responses.add(Record(response["offset"], response["leader_epoch"]))
+            self.after_slice()
+            for page in (each for each in self.pages if each.url.startswith(URL)):
+                page.clock.run_for(int(SLICE_S * 1000))
+                for request in page.evaluate("exchange", replies):
                     self._forward(*request)
 
     def _forward(self, number: int, method: str, url: str, body: str) -> None:
@@ -154,13 +181,12 @@ def launch() -> Iterator[Browser]:
 @contextmanager
 def simulate(browser: Browser, scene: str, **options: Any) -> Iterator[SimulatedPage]:
     """Prepare a `partition` or the `flow`; `options` are those of a browser context."""
-    errors: list[str] = []
     with ThreadPoolExecutor(1) as pool:
         simulated = SimulatedPage(browser, pool, **options)
-        simulated.page.on("pageerror", lambda error: errors.append(error.stack))
         try:
             simulated.request("POST", f"/api/scene/{scene}")
             yield simulated
         finally:
-            simulated.page.context.close()
-            assert errors == []
+            for page in simulated.pages:
+                page.context.close()
+            assert simulated.errors == []

@@ -195,10 +195,31 @@ def test_the_sentence_after_a_crash_counts_only_the_repeats_of_that_crash(ui):
     page.context.close()
 
 
+def assert_fits_a_small_projector(page: Page) -> None:
+    page.set_viewport_size(SCREENS[-1])
+    for _ in ("en", "ko"):
+        assert page.evaluate(PAGE_SIZE) == list(SCREENS[-1].values())
+        assert page.evaluate(OVERFLOWING) == []
+        expect(page.locator(".nodes button")).to_have_count(3)
+        expect(page.locator(".strip").last).to_be_in_viewport(ratio=1)
+        page.locator(".switches button").first.dispatch_event("click")
+
+
+def test_without_the_server_the_picture_is_marked_as_old_and_still_fits(page):
+    page.route("**/api/**", lambda route: route.abort())
+    says(page, "outdated")
+    expect(page.locator(".notice")).not_to_be_empty()
+    assert_fits_a_small_projector(page)
+    page.unroute("**/api/**")
+    says(page, "keepsUp")
+
+
 def test_without_the_token_nothing_can_be_started(ui):
     page = ui.browser.new_page()
     ui.go(page, "flow")
     says(page, "intro")
+    expect(page.locator(".say")).not_to_contain_text("button")
+    assert_fits_a_small_projector(page)
     expect(page.locator(".flow button:not([aria-disabled])")).to_have_count(0)
     assert page.request.post(f"{ui.url.partition('#')[0]}api/flow/start").status == 403
     page.close()

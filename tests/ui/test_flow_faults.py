@@ -15,6 +15,7 @@ pytestmark = [
     pytest.mark.skipif(PROGRAM is None, reason="Chromium is not installed"),
 ]
 
+UNKNOWN_LAG = "lag \u2013"
 BANDS = """async () => {
     const { stillFlow } = await import("./static/views/flow.js");
     const { create } = await import("./static/dom.js");
@@ -70,6 +71,9 @@ def test_a_lost_majority_is_named_and_the_clean_up_waits_for_it(flow):
     says(flow, "noMajority")
     flow.wait(10)
     assert flow.page.locator(".say").get_attribute("data-say") == "noMajority"
+    assert {*flow.page.locator(".leads b").all_text_contents()} == {"no leader", "not serving"}
+    assert flow.page.inner_text(".keys .committed") == "last known commit"
+    assert flow.page.locator(".log.old").count() == 3
 
     flow.click("End")
     says(flow, "ending")
@@ -80,6 +84,38 @@ def test_a_lost_majority_is_named_and_the_clean_up_waits_for_it(flow):
     flow.until(lambda: all(each["is_internal"] for each in flow.request("GET", "/api/topics")))
     flow.until(lambda: flow.request("GET", "/api/groups") == [])
     assert flow.page.get_by_role("alert").count() == 0
+
+
+def test_without_a_majority_the_overview_shows_no_old_lag(flow):
+    def lags() -> list[str]:
+        return flow.page.locator(".consumer-group .lag").all_text_contents()
+
+    flow.open("overview")
+    flow.until(lambda: len(lags()) == 3 and UNKNOWN_LAG not in lags())
+    for node in (1, 2):
+        flow.click(f"Kill: Node {node}")
+    flow.until_text(".consumer-group", "last known")
+    assert lags() == [UNKNOWN_LAG] * 3
+
+
+def test_the_overview_does_not_draw_a_node_that_is_cut_off_as_empty(flow):
+    flow.open("overview")
+    flow.until(lambda: flow.page.locator(".replica:has(.segments)").count() == 9)
+    controller = flow.request("GET", "/api/cluster")["controller_id"]
+    node = controller % 3 + 1
+    flow.request("POST", "/api/links", {"from": controller, "to": node, "is_cut": True})
+    unknown = flow.page.locator(f"[data-node='{node}'] .replica", has_text="segments unknown")
+    flow.until(lambda: unknown.count() == 3)
+
+
+def test_the_sentence_for_screen_readers_follows_the_language(flow):
+    flow.click("한국어")
+    assert "충분합니다" in flow.page.locator(".flow [role=status]").text_content()
+
+
+def test_each_quick_click_on_a_setting_is_a_step(flow):
+    flow.page.get_by_label("Send more records").click(click_count=3)
+    flow.until_text(".producer", "200 records a second")
 
 
 def test_a_producer_that_is_held_back_says_so(flow, monkeypatch):

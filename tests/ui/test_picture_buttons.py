@@ -97,8 +97,6 @@ def test_a_double_click_in_flow_is_one_change(page, ui):
     ui.go(page, "flow")
     for name, result, path in (
         ("Start", button(page, "Crash: Member 1"), "flow/start"),
-        ("Send fewer records", page.get_by_text("10 records a second"), "flow/rate"),
-        ("Less time for each record", page.get_by_text("10 ms a record"), "flow/work"),
         ("Add a member", button(page, "Stop: Member 2"), "flow/add"),
         ("Stop: Member 2", page.locator(".worker:only-of-type"), "flow/stop"),
         ("Second group", button(page, "Group 2 reads"), "flow/second"),

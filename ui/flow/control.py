@@ -11,6 +11,8 @@
     POST /api/flow/crash    {"member": 2}: it does neither
     POST /api/flow/second   let a second group read the topic
 
+Instead of a value, `rate` and `work` take {"step": 1} or -1, for the next choice in the limits.
+
 The producer pauses when no page has asked for the state for a minute.
 """
 

@@ -127,10 +127,10 @@ class Run:
                 self._sender.burst()
                 self._note(action)
             case "rate":
-                self._sender.rate = _choice(body, "rate", RATES)
+                self._sender.rate = _setting(body, "rate", RATES, self._sender.rate)
                 self._note(action)
             case "work":
-                self._work_ms = _choice(body, "work_ms", WORK_TIMES_MS)
+                self._work_ms = _setting(body, "work_ms", WORK_TIMES_MS, self._work_ms)
                 for each in self._members.values():
                     each.work_ms = self._work_ms
                 self._note(action)
@@ -283,6 +283,14 @@ class Run:
         for task in self._tasks.values():
             if not task.cancelling():
                 task.cancel()
+
+
+def _setting(body: Fields, name: str, choices: tuple[int, ...], current: int) -> int:
+    """Return the value in a request, or the choice that its `step` leads to from the current."""
+    if "step" not in body:
+        return _choice(body, name, choices)
+    index = choices.index(current) + _choice(body, "step", (-1, 1))
+    return choices[index] if 0 <= index < len(choices) else current
 
 
 def _choice(body: Fields, name: str, choices: tuple[int, ...]) -> int:

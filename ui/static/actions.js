@@ -38,7 +38,7 @@ let hasActed = false;
 for (const name of ["mousedown", "click"]) {
   addEventListener(name, (event) => {
     hasActed &&= event.detail > 1;
-    if (!hasActed) return;
+    if (!hasActed || event.target.closest("[data-repeats]")) return;
     event.preventDefault();
     event.stopPropagation();
   }, { capture: true });
@@ -51,12 +51,15 @@ export function enterView(current) {
   visit += 1;
 }
 
-/** A button for a change. It does nothing while that runs, or if `attributes` has `aria-disabled`. */
+/**
+ * A button for a change. It does nothing while that runs, or if `attributes` has `aria-disabled`. With
+ * `data-repeats`, each click counts, however quickly it follows the last one.
+ */
 export function actionButton(text, change, attributes = {}) {
   // Unlike `disabled`, the ARIA attributes let a button keep the keyboard's focus.
   const onclick = async (event) => {
     const button = event.currentTarget;
-    if (button.matches("[aria-busy], [aria-disabled]")) return;
+    if (button.matches("[aria-busy]:not([data-repeats]), [aria-disabled]")) return;
     button.setAttribute("aria-busy", "true");
     await act(() => change(event));
     button.removeAttribute("aria-busy");

@@ -183,6 +183,13 @@ def test_the_producer_pauses_without_a_page(flow, monkeypatch):
     flow.until(lambda state: state["sent"] > paused)
 
 
+def test_steps_of_a_setting_end_at_its_limits(flow):
+    rates = [flow.press("rate", step=-1)["run"]["rate"] for _ in range(3)]
+    times_ms = [flow.press("work", step=1)["run"]["work_ms"] for _ in range(3)]
+    assert (rates, times_ms) == ([10, 0, 0], [50, 100, 100])
+    flow.press("rate", status=400, step=2)
+
+
 def test_wrong_requests_change_nothing(flow):
     before = flow.state
     for rate in (31, -1, "30", None, False, [30]):

@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { groupState } from "../groups.js";
 import { t } from "../language.js";
-import { nameLink, wrappable } from "../parts.js";
+import { nameLink, state, wrappable } from "../parts.js";
 import { partitionName } from "./wires.js";
 
 /** Of each group, the most members that read, and the most members without a partition. */
@@ -15,6 +15,7 @@ export function consumers({ value, error }, partitions) {
   const names = partitions.map(({ topic, index }) => partitionName(topic, index));
   const groups = (value?.groups ?? [])
     .map((each) => ({ ...each, partitions: each.partitions.filter((row) => names.includes(nameOf(row))) }))
+    .map((each) => (error || each.is_old ? asOld(each) : each))
     .filter((each) => each.partitions.length);
   const hasOneTopic = partitions.every((each) => each.topic === partitions[0].topic);
   return h("section", { key: "consumers", class: "side consumers" },
@@ -25,6 +26,11 @@ export function consumers({ value, error }, partitions) {
         : value?.left_out > 0 ? h("li", { class: "vacant" }, h("a", { href: "#/groups" }, t("cluster.moreGroups", value.left_out)))
         : !groups.length && h("li", { class: "vacant" }, t(value ? "cluster.noGroups" : "loading")),
     ]));
+}
+
+/** Members change rarely, so the last known ones stay. An old lag would only mislead. */
+function asOld(group) {
+  return { ...group, is_old: true, partitions: group.partitions.map((row) => ({ ...row, lag: null })) };
 }
 
 function nameOf(row) {
@@ -41,7 +47,7 @@ function groupBox(group, hasOneTopic) {
   const more = members.length - readers.length - idle.length;
   return h("li", { key: id, class: "consumer-group" },
     h("h4", null, h("small", null, t("cluster.group")), " ", nameLink("groups", id)),
-    group.state !== "Stable" && groupState(group.state),
+    group.is_old ? state("warning", t("cluster.oldGroup")) : group.state !== "Stable" && groupState(group.state),
     h("ul", { key: "members" },
       [...readers, ...idle].map((each) => memberBox(each, group, hasOneTopic)),
       unassigned.length > 0 && h("li", { key: "", class: "unassigned" },

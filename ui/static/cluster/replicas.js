@@ -65,10 +65,16 @@ function replicaBox(node, partition, cluster, row) {
     "data-partition": partitionName(topic, index),
   },
   h("span", { class: "heading" }, h("b", null, t("cluster.partition", index)), " ", roleLabel(role)),
-  role !== "offline" && replica.log
-    ? segmentsOf(replica, partition)
-    : partition.leader === node.id && partition.end !== null
-      && h("small", null, `${t("offsets")}: ${offsetRange(partition.start, partition.end)}`));
+  role !== "offline" && contentOf(replica, partition, cluster));
+}
+
+/** An empty box would look like a replica that has lost its records. */
+function contentOf(replica, partition, cluster) {
+  if (replica.log) return segmentsOf(replica, partition);
+  if (partition.leader === replica.node && partition.end !== null) {
+    return h("small", null, `${t("offsets")}: ${offsetRange(partition.start, partition.end)}`);
+  }
+  return cluster.is_minikafka && h("small", null, t("cluster.segmentsUnknown"));
 }
 
 function roleOf(node, replica, partition, cluster) {

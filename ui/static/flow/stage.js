@@ -19,17 +19,19 @@ export function stage(run, limits, button, nodes) {
   const step = limits.burst / partitions.length;
   const top = step * Math.max(Math.ceil(Math.max(...partitions.map(waitingIn)) / step - 0.15), 1);
   const fullOpen = Math.max(FULL_UNCOMMITTED, ...partitions.map(({ position, committed }) => position - committed));
+  // The committed offsets come from the coordinator.
+  const isOld = run.group_state === null;
   const unassigned = members.filter((each) => !partitions.some(({ member }) => member === each.number));
   return h("div", { class: "machine" },
     producer(run, limits, button),
     partitions.map((each, index) => [
-      pipe("in", index, isBlocked(run) || each.leader === null ? "blocked" : run.rate > 0 && run.room > 0 && "moving"),
+      pipe("in", index, isBlocked(run) || each.leader === null || each.isServing === false ? "blocked" : run.rate > 0 && run.room > 0 && "moving"),
       leaderOf(each, index),
-      column(each, index, top, fullOpen, run.second?.[index]),
+      column(each, index, top, fullOpen, run.second?.[index], isOld),
       pipe("out", index, outflow(run, each)),
     ]),
     h("div", { key: "keys", class: "keys" }, nodes,
-      ["waiting", "open", "committed", "stored"].map((name) => h("p", { class: name }, t(`flow.key.${name}`)))),
+      ["waiting", "open", "committed", "stored"].map((name) => h("p", { class: name }, keyOf(name, isOld)))),
     spans(partitions).map(({ member, from, to }) => {
       const style = { "grid-column": `${from + 1} / ${to + 2}` };
       const found = members.find((each) => each.number === member);
@@ -46,22 +48,22 @@ export function stage(run, limits, button, nodes) {
 function producer(run, limits, button) {
   return h("section", { key: "producer", class: "strip producer" },
     h("h2", null, t("flow.producer")),
-    stepper(button, "rate", "rate", limits.rates, run.rate, isHeldBack(run)),
+    stepper(button, "rate", limits.rates, run.rate, isHeldBack(run)),
     button("burst", t("flow.burst", limits.burst), { isEnabled: run.room >= limits.burst }));
 }
 
 function group(run, limits, button) {
   return h("section", { key: "group", class: "strip" },
     h("h2", null, t("flow.group")),
-    stepper(button, "work", "work_ms", limits.work_times_ms, run.work_ms),
+    stepper(button, "work", limits.work_times_ms, run.work_ms),
     button("second", t(run.second ? "flow.secondReads" : "flow.second"), { isEnabled: !run.second }));
 }
 
-/** A setting between two buttons, which choose its neighbours among `choices`. */
-function stepper(button, action, field, choices, value, isLimited = false) {
+/** A setting between two buttons. They send steps and not values, because a click may come before the last one's result. */
+function stepper(button, action, choices, value, isLimited = false) {
   const step = (sign, by, label) => {
-    const next = choices[choices.indexOf(value) + by];
-    return button(action, sign, { body: { [field]: next }, isEnabled: next !== undefined, label: t(`flow.${action}.${label}`) });
+    const isEnabled = choices.indexOf(value) + by in choices;
+    return button(action, sign, { body: { step: by }, isEnabled, repeats: true, label: t(`flow.${action}.${label}`) });
   };
   const text = isLimited ? h("span", { class: "limited" }, t("flow.heldBack", value)) : h("span", null, t(`flow.${action}`, value));
   return h("p", { class: "stepper" }, step("−", -1, "less"), text, step("+", 1, "more"));
@@ -78,17 +80,22 @@ function pipe(end, index, kind) {
 }
 
 /** The node that takes the records of a partition; undefined until the cluster has named it. */
-function leaderOf({ leader }, index) {
-  const [role, node] = leader === null ? ["", t("noLeader")] : [t("leader"), t("node", leader)];
-  return leader !== undefined && h("p", { key: `leader ${index}`, class: leader === null ? "leads none" : "leads", style: { "grid-column": index + 1 } },
+function leaderOf({ leader, isServing }, index) {
+  const problem = leader === null ? t("noLeader") : !isServing && t("cluster.refusing");
+  const [role, node] = problem ? ["", problem] : [t("leader"), t("node", leader)];
+  return leader !== undefined && h("p", { key: `leader ${index}`, class: problem ? "leads none" : "leads", style: { "grid-column": index + 1 } },
     h("span", null, role), " ", h("b", null, node));
 }
 
+function keyOf(name, isOld) {
+  return t(isOld && name === "committed" ? "flow.key.oldCommit" : `flow.key.${name}`);
+}
+
 /** A partition. The next record to do is always at the same height, so the backlog is a bar above it. */
-function column(partition, index, top, fullOpen, second) {
+function column(partition, index, top, fullOpen, second, isOld) {
   const { end, position, committed } = partition;
   const [waiting, open] = [waitingIn(partition), position - committed];
-  const figure = (name, value) => h("b", null, h("span", { class: "unseen" }, `${t(`flow.key.${name}`)}: `), h("data", { value }, number(value)));
+  const figure = (name, value) => h("b", null, h("span", { class: "unseen" }, `${keyOf(name, isOld)}: `), h("data", { value }, number(value)));
   const style = {
     "grid-column": index + 1,
     "--waiting": waiting / top,
@@ -97,7 +104,7 @@ function column(partition, index, top, fullOpen, second) {
     "--stripe": STRIPE_RECORDS / top,
     "--sunk": position / top,
   };
-  return h("section", { key: `log ${index}`, class: "log", style },
+  return h("section", { key: `log ${index}`, class: isOld ? "log old" : "log", style },
     h("h3", null, t("cluster.partition", index)),
     h("div", { class: "waiting" }, h("i"), figure("waiting", waiting)),
     h("div", { class: "open" }, figure("open", open)),

@@ -31,6 +31,7 @@ export default {
   "cluster.writeWaits": (records) => (records === 1 ? "Your record waits." : `Your ${records} records wait.`),
   "cluster.empty": (next) => (next ? `next: ${format(next)}` : "empty"),
   "cluster.start": (offset) => `readable from offset ${format(offset)}`,
+  "cluster.segmentsUnknown": "segments unknown",
   "cluster.moreSegments": (more) => count(more, "more segment"),
 
   // Producers and consumers
@@ -51,6 +52,7 @@ export default {
   "cluster.unassigned": "Not assigned:",
   "cluster.noGroups": "Groups that read these partitions appear here.",
   "cluster.groupsUnknown": "The groups cannot be read at present.",
+  "cluster.oldGroup": "last known state",
   "cluster.moreGroups": (more) => `${count(more, "group")} not shown`,
   "cluster.moreMembers": (more) => `${count(more, "member")} not shown`,
   "cluster.morePartitions": (more) => `${count(more, "partition")} not shown`,

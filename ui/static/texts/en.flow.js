@@ -1,4 +1,5 @@
-// English, for the page Flow. A text "flow.say.…" has two parts: what happens, and why.
+// English, for the page Flow. A text "flow.say.…" says what happens, and why. A third part is advice for a reader
+// who can press the buttons.
 
 const format = (value) => value.toLocaleString("en");
 const count = (value, noun) => `${format(value)} ${noun}${value === 1 ? "" : "s"}`;
@@ -38,6 +39,7 @@ export default {
   "flow.key.waiting": "waiting in the log",
   "flow.key.open": "done, not committed",
   "flow.key.committed": "committed offset",
+  "flow.key.oldCommit": "last known commit",
   "flow.key.stored": "done, and still stored",
 
   "flow.total": "waiting",
@@ -55,16 +57,18 @@ export default {
 
   "flow.say.intro": [
     "What happens when requests come faster than workers can do them?",
-    "Here, a request is a record, and a worker is a member of a group. Follow the highlighted button.",
+    "Here, a request is a record, and a worker is a member of a group.",
+    "Follow the highlighted button.",
   ],
   "flow.say.foreign": ["This page needs a cluster of its own.", "Start one with: minikafka cluster --ui"],
+  "flow.say.outdated": ["This picture is out of date.", "The web UI does not respond, so these are the last known values."],
   "flow.say.stopped": ["The flow has stopped.", ""],
   "flow.say.ending": ["The flow has ended, and its topic and groups are being deleted.", "If you have stopped nodes, this waits until you start them."],
   "flow.say.resumed": ["The producer was held back, and now continues.", "It pauses when this page has not been visible for a minute."],
   "flow.say.joining": ["The first member joins the group.", "A group divides the partitions of a topic among its members."],
   "flow.say.rebalancing": ["The group divides the partitions again.", "This is a rebalance. It follows every change of the members."],
   "flow.say.alone": ["No member is running.", "The log keeps the records until one starts."],
-  "flow.say.quiet": ["Nothing arrives, and nothing waits.", "Raise the producer’s rate, or send a burst."],
+  "flow.say.quiet": ["Nothing arrives, and nothing waits.", "", "Raise the producer’s rate, or send a burst."],
   "flow.say.keepsUp": (run) => [
     `${members(run.members)} ${run.members === 1 ? "keeps" : "keep"} up.`,
     `${run.rate} records arrive each second, and ${run.members === 1 ? "it" : "they"} can do ${run.capacity}.`,
@@ -95,7 +99,8 @@ export default {
   ],
   "flow.say.full": ({ limit }) => [
     `This page holds the producer back at ${format(limit)} waiting records.`,
-    "A real producer would go on, and the log would keep growing. Help the group, or lower the rate.",
+    "A real producer would go on, and the log would keep growing.",
+    "Help the group, or lower the rate.",
   ],
   "flow.say.idle": ({ member }) => [
     `Member ${member} is idle: a partition has only one reader in a group.`,
@@ -134,7 +139,8 @@ export default {
   "flow.say.blocked": ({ records, obstacle }) => [`The producer waits: ${count(records, "record")} not yet acknowledged.`, obstacle],
   "flow.say.noMajority": [
     "No majority of the nodes is left, so the cluster stops serving.",
-    "Members can only finish what they have fetched, and cannot commit. Start a node, or restore a link.",
+    "Members can only finish what they have fetched, and cannot commit.",
+    "Start a node, or restore a link.",
   ],
   "flow.say.noCoordinator": [
     "The node that coordinates the group does not respond.",

@@ -30,6 +30,7 @@ export default {
   "cluster.writeWaits": (records) => `레코드 ${records}개가 기다리고 있습니다.`,
   "cluster.empty": (next) => (next ? `다음: ${format(next)}` : "비어 있음"),
   "cluster.start": (offset) => `오프셋 ${format(offset)}부터 읽을 수 있음`,
+  "cluster.segmentsUnknown": "세그먼트를 알 수 없음",
   "cluster.moreSegments": (more) => `세그먼트 ${format(more)}개 생략`,
 
   // Producers and consumers
@@ -50,6 +51,7 @@ export default {
   "cluster.unassigned": "할당되지 않음:",
   "cluster.noGroups": "이 파티션을 읽는 그룹이 여기에 표시됩니다.",
   "cluster.groupsUnknown": "지금은 그룹 정보를 읽을 수 없습니다.",
+  "cluster.oldGroup": "마지막으로 확인한 상태",
   "cluster.moreGroups": (more) => `그룹 ${format(more)}개 생략`,
   "cluster.moreMembers": (more) => `멤버 ${format(more)}개 생략`,
   "cluster.morePartitions": (more) => `파티션 ${format(more)}개 생략`,

@@ -9,9 +9,9 @@ import { h } from "../dom.js";
 import { chart } from "../flow/chart.js";
 import { figures, stage } from "../flow/stage.js";
 import { describe, nextAction } from "../flow/story.js";
-import { t } from "../language.js";
+import { currentLanguage, t } from "../language.js";
 import { loading, sentence } from "../parts.js";
-import { canControl, changeNode, hasMajority, obstacleIn, withRunningLeader } from "./nodes.js";
+import { changeNode, hasMajority, obstacleIn, withRunningLeader } from "./nodes.js";
 
 const PATH = "/api/flow";
 const UPDATE_MS = 250;
@@ -33,7 +33,7 @@ export class FlowView {
   #timer;
   #isStarting = false;
   #usesKeyboard = false;
-  /** The sentence for screen readers, as { name, text }. Running figures are not updated, or it would never end. */
+  /** The sentence for screen readers, as { name, language, text }. Running figures are not updated, or it would never end. */
   #spoken = {};
 
   get title() {
@@ -64,16 +64,22 @@ export class FlowView {
     const { cluster } = this.#app;
     const title = h("h1", { class: "unseen" }, t("flow"));
     if (!this.isReady || !cluster) return [title, loading(this.#app)];
-    const { run, limits, is_allowed: isAllowed } = this.#flow.value;
-    const canChange = isAllowed && cluster.can_write;
+    const { value: { run, limits, is_allowed: isAllowed }, error } = this.#flow;
+    const canChange = isAllowed && cluster.can_write && !error;
     const isLive = Boolean(run && !run.error);
+    const isServing = hasMajority(cluster);
     const button = buttons(canChange && isLive, canChange && nextAction(run, limits), (...change) => this.#send(...change));
-    const [name, values, tone] = isAllowed ? describe(run, limits, obstacleIn(cluster), hasMajority(cluster)) : ["foreign"];
-    const text = t(`flow.say.${name}`, values);
-    if (this.#spoken.name !== name || RESULTS.includes(name)) this.#spoken = { name, text };
-    const shown = run ? { ...run, partitions: run.partitions.map((each) => withRunningLeader(each, cluster)) } : NO_RUN;
+    const [name, values, tone] = error ? ["outdated", {}, "bad"]
+      : isAllowed ? describe(run, limits, obstacleIn(cluster), isServing) : ["foreign"];
+    const [what, why, advice] = t(`flow.say.${name}`, values);
+    const text = [what, [why, canChange && advice].filter(Boolean).join(" ")];
+    const language = currentLanguage();
+    if (this.#spoken.name !== name || this.#spoken.language !== language || RESULTS.includes(name)) {
+      this.#spoken = { name, language, text };
+    }
+    const shown = run ? { ...run, partitions: run.partitions.map((each) => ({ ...withRunningLeader(each, cluster), isServing })) } : NO_RUN;
     queueMicrotask(this.#keepFocus);
-    return [title, h("div", { key: "flow", class: isLive ? "flow" : "flow resting" },
+    return [title, h("div", { key: "flow", class: isLive && !error ? "flow" : "flow resting" },
       h("div", { class: "headline" },
         h("p", { class: `say ${tone ?? ""}`, "data-say": name }, h("b", null, text[0]), " ",
           h("span", null, name === "stopped" ? sentence(run.error) : text[1])),
@@ -83,17 +89,19 @@ export class FlowView {
         canChange && button(isLive ? "end" : "start", t(this.#isStarting ? "flow.starting" : isLive ? "flow.end" : "flow.start"), {
           isEnabled: !this.#isStarting && !run?.is_ending, key: "switch", needsRun: false,
         })),
-      picture(shown, limits, button, this.#nodes()))];
+      picture(shown, limits, button, this.#nodes(canChange)))];
   }
 
-  /** A button for each node, which kills it or brings it back. */
-  #nodes() {
+  /** A button for each node, which kills it or brings it back. A reader who may not do that still sees its state. */
+  #nodes(canChange) {
     const { cluster } = this.#app;
-    if (!canControl(cluster) || cluster.nodes.length > MAX_NODE_BUTTONS) return null;
-    return h("div", { class: "nodes" }, h("p", null, t("flow.nodes")), cluster.nodes.map((node) => {
+    if (!cluster.nodes.some((node) => node.is_ours) || cluster.nodes.length > MAX_NODE_BUTTONS) return null;
+    return h("div", { class: "nodes" }, h("p", null, t(canChange ? "flow.nodes" : "nodes")), cluster.nodes.map((node) => {
       const action = NODE_ACTIONS[node.state];
-      const label = `${t(action)}: ${t("node", node.id)}`;
-      return actionButton(node.id, () => changeNode(node, action, this.#app), { key: node.id, class: node.state, title: label, "aria-label": label });
+      const label = `${t(canChange ? action : `state.${node.state}`)}: ${t("node", node.id)}`;
+      return actionButton(node.id, () => changeNode(node, action, this.#app), {
+        key: node.id, class: node.state, title: label, "aria-label": label, "aria-disabled": canChange ? null : "true",
+      });
     }));
   }
 
@@ -126,12 +134,13 @@ function picture(run, limits, button, nodes) {
 
 /** Return the function that draws a button; the one for the action `next` is highlighted. */
 function buttons(canChange, next, onClick) {
-  return (action, text, { body, label, key, isEnabled = true, isSuggested = true, needsRun = true } = {}) => {
+  return (action, text, { body, label, key, isEnabled = true, isSuggested = true, repeats = false, needsRun = true } = {}) => {
     const isOn = isEnabled && (canChange || !needsRun);
     return actionButton(text, (event) => onClick(action, body, event), {
       key,
       class: isOn && isSuggested && action === next ? `${action} next` : action,
       "aria-label": label,
+      "data-repeats": repeats,
       "aria-disabled": isOn ? null : "true",
     });
   };
