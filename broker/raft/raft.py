@@ -22,7 +22,8 @@
     leader                   its disk hangs                                    unattached
     any                      a higher epoch                                    unattached
 
-These times are the defaults of `timeouts`.
+These times are the defaults of `timeouts`. The scripts in tests/broker/raft/scripts show the
+usual transitions with all their messages.
 
 The leader does not send records by itself. The other nodes fetch them, as in KRaft (KIP-595). A
 fetch contains the end of the follower's log, all of which is on its disk. If the leader's log
@@ -92,6 +93,8 @@ from enum import Enum
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from .election import Election
+from .fetching import Fetching
 from .leader import FetchProgress, Leader
 from .messages import (
     NO_NODE,
@@ -165,24 +168,12 @@ class Raft:
         self._initial_records: tuple[Any, ...] = ()
         self._may_create_cluster = True
         self._leader: Leader | None = None
-        self._pre_votes: set[int] = set()
-        """The voters that have granted a pre-vote since this node last asked for one."""
-        self._votes: dict[int, bool] = {}
-        """Whether each voter that has responded votes for this node, which is among them. Empty
-        unless this node has stood for election in this epoch, and can still win."""
+        self._election = Election(me.node_id)
+        self._fetching = Fetching()
         self._is_vote_flushed = False
         """A process that was killed may have left a vote that is readable, but not durable."""
         self._leader_heard_ms = 0
-        self._election_at_ms: int | None = None
-        self._fetch_at_ms: int | None = None
-        self._next_fetch_target = NO_NODE
-        """The voter to fetch from next; NO_NODE for a random one."""
         self._last_request_number = 0
-        self._fetch_number: int | None = None
-        """The number of the fetch request that has no response yet; None if there is none."""
-        self._first_valid_fetch = 0
-        """The responses to fetches with lower numbers are outdated; see `_outdate_fetches`."""
-        self._fetch_target = NO_NODE
         self._writes = WriteQueue(self._append_queued)
 
     @property
@@ -245,8 +236,10 @@ class Raft:
         if self.is_voter and self._majority == 1:
             return self._start_pre_vote(now_ms)
         self._schedule_election(now_ms)
-        if self._election_at_ms is not None:
-            self._election_at_ms = now_ms + self._random.randrange(self._timeouts.first_election_ms)
+        if self._election.due_ms is not None:
+            self._election.due_ms = now_ms + self._random.randrange(
+                self._timeouts.first_election_ms
+            )
         return self._fetch(now_ms)
 
     def receive_request(self, handle: Any, request: Request, now_ms: int) -> list[Effect]:
@@ -267,9 +260,9 @@ class Raft:
 
         On a slow link, records take longer than the timeout of a fetch, and would do so again.
         """
-        if number == self._fetch_number:
-            self._fetch_at_ms = now_ms + self._timeouts.fetch_request_ms
-            if self._fetch_target == self.leader_id:
+        if number == self._fetching.open_number:
+            self._fetching.due_ms = now_ms + self._timeouts.fetch_request_ms
+            if self._fetching.target == self.leader_id:
                 self._become_follower(self.leader_id, now_ms)
         return []
 
@@ -295,7 +288,7 @@ class Raft:
         # Only the end of a write to the log starts the fetches again. During the write of a vote,
         # none is sent anyway.
         if self._writes.is_writing_log:
-            self._fetch_at_ms = self._fetch_number = None
+            self._fetching.stop()
         return []
 
     def propose(self, handle: Any, records: tuple[Any, ...]) -> list[Effect]:
@@ -324,8 +317,8 @@ class Raft:
         if self._leader is not None:
             return self._leader.deadline_ms()
         if self._writes.is_writing_log:
-            return self._fetch_at_ms if self.state is State.FOLLOWER else None
-        times = (self._election_at_ms, self._fetch_at_ms)
+            return self._fetching.due_ms if self.state is State.FOLLOWER else None
+        times = (self._election.due_ms, self._fetching.due_ms)
         return min((each for each in times if each is not None), default=None)
 
     def tick(self, now_ms: int) -> list[Effect]:
@@ -339,9 +332,9 @@ class Raft:
         if self._writes.is_writing_log:
             return self._keep_alive(now_ms)
         effects: list[Effect] = []
-        if self._election_at_ms is not None and self._election_at_ms <= now_ms:
+        if self._election.is_due(now_ms):
             effects += self._start_pre_vote(now_ms)
-        if self._fetch_at_ms is not None and self._fetch_at_ms <= now_ms:
+        if self._fetching.is_due(now_ms):
             effects += self._fetch(now_ms)
         return effects
 
@@ -361,47 +354,36 @@ class Raft:
         # in one epoch, and the epoch could have two leaders (Raft, figure 2).
         def saved(now_ms: int) -> list[Effect]:
             self.vote, self._is_vote_flushed = vote, True
-            self._outdate_fetches()
+            self._fetching.outdate()
             return then(now_ms)
 
         return [SaveVote(vote, self._writes.begin_write(saved))]
-
-    def _outdate_fetches(self) -> None:
-        """Ignore the responses to all fetches so far.
-
-        A response continues or truncates the log with which its request was sent, so it must not
-        meet another one. And each response that counts causes the next fetch: if a late one and
-        that of its retry both counted, twice as many fetches would be sent from then on.
-        """
-        self._first_valid_fetch = self._last_request_number + 1
 
     def _handle_response(self, number: int, response: Response, now_ms: int) -> list[Effect]:
         if isinstance(response, RaftFetchResponse):
             # The hint of another node is old news if it is late: this node has asked again.
             is_from_leader = response.leader_id == response.sender.node_id
-            is_valid = is_from_leader and number >= self._first_valid_fetch
-            if number != self._fetch_number and not is_valid:
+            is_valid = is_from_leader and not self._fetching.is_outdated(number)
+            if number != self._fetching.open_number and not is_valid:
                 return []
             if is_from_leader:
-                self._outdate_fetches()
-            self._fetch_number = None
-            self._fetch_at_ms = now_ms + self._timeouts.retry_backoff_ms
+                self._fetching.outdate()
+            self._fetching.again_at(now_ms + self._timeouts.retry_backoff_ms)
         return self._handle_message(None, response, now_ms)
 
     def _handle_failed_request(self, number: int, now_ms: int) -> list[Effect]:
         """Look for a leader elsewhere. If the leader itself is unreachable, try it again once."""
-        if number != self._fetch_number:
+        if number != self._fetching.open_number:
             return []
-        self._fetch_number = None
-        self._fetch_at_ms = now_ms + self._timeouts.retry_backoff_ms
-        if self._fetch_target != self.leader_id or not self.has_leader(now_ms):
-            self._next_fetch_target = NO_NODE
+        self._fetching.again_at(now_ms + self._timeouts.retry_backoff_ms)
+        if self._fetching.target != self.leader_id or not self.has_leader(now_ms):
+            self._fetching.next_target = NO_NODE
         else:
             self._leader_heard_ms = now_ms - self._timeouts.fetch_ms
-            if self._election_at_ms is not None:
+            if self._election.due_ms is not None:
                 least_ms = self._timeouts.lost_leader_ms
                 wait_ms = least_ms + self._random.randrange(4 * least_ms)
-                self._election_at_ms = min(self._election_at_ms, now_ms + wait_ms)
+                self._election.due_ms = min(self._election.due_ms, now_ms + wait_ms)
         return []
 
     def _handle_message(
@@ -439,7 +421,7 @@ class Raft:
         # With equal timeouts, all voters would become candidates at the same moment, and split the
         # votes again and again (Raft, section 5.2).
         wait_ms = least_ms + self._random.randrange(least_ms)
-        self._election_at_ms = now_ms + wait_ms if self.is_voter else None
+        self._election.due_ms = now_ms + wait_ms if self.is_voter else None
 
     def _start_pre_vote(self, now_ms: int) -> list[Effect]:
         """Ask whether a majority would vote for this node.
@@ -448,13 +430,13 @@ class Raft:
         """
         self.state = State.PROSPECTIVE
         self.leader_id = NO_NODE
-        self._pre_votes = {self.me.node_id}
+        self._election.begin_pre_vote()
         return self._request_votes(now_ms)
 
     def _start_election(self, now_ms: int) -> list[Effect]:
         """Request votes in the new epoch, in which this node has voted for itself."""
         self.state = State.CANDIDATE
-        self._votes = {self.me.node_id: True}
+        self._election.begin_vote()
         return self._request_votes(now_ms)
 
     def _request_votes(self, now_ms: int) -> list[Effect]:
@@ -464,7 +446,7 @@ class Raft:
         for voter_id in self._other_voters:
             # A silent voter may be saving its vote. Its pre-vote would start the next epoch, in
             # which it would be late again.
-            is_pre_vote = not self._votes or voter_id in self._votes
+            is_pre_vote = not self._election.is_owed_by(voter_id)
             request = VoteRequest(self.epoch, self.me, self.log.end, is_pre_vote)
             effects.append(self._new_request(voter_id, request))
         return effects
@@ -507,9 +489,8 @@ class Raft:
     def _grant_vote(self, response: SendResponse, candidate: int, now_ms: int) -> list[Effect]:
         """Respond after the vote is on disk, and ask the candidate first whether it leads."""
         self.state = State.UNATTACHED
-        self._next_fetch_target = candidate
-        self._fetch_number = None
-        self._fetch_at_ms = now_ms + self._timeouts.retry_backoff_ms
+        self._fetching.next_target = candidate
+        self._fetching.again_at(now_ms + self._timeouts.retry_backoff_ms)
         self._schedule_election(now_ms)
         return [response]
 
@@ -519,31 +500,29 @@ class Raft:
         if response.epoch != self.epoch or self.state not in (State.PROSPECTIVE, State.CANDIDATE):
             return []
         if response.leader_id not in (NO_NODE, self.me.node_id):
-            self._next_fetch_target = response.leader_id
+            self._fetching.next_target = response.leader_id
         # A voter with a new disk has forgotten its votes and its records. If it counted, a
         # candidate that lacks committed records could win (KIP-853).
         is_granted = response.is_granted and self.has_vote(response.sender)
-        if response.is_pre_vote:  # It promises nothing, so it must not count as a vote.
-            if is_granted:
-                self._pre_votes.add(response.sender.node_id)
-        elif self._votes:
-            self._votes[response.sender.node_id] = is_granted
+        voter_id = response.sender.node_id
+        self._election.count(voter_id, is_pre_vote=response.is_pre_vote, is_granted=is_granted)
         return self._count_votes(now_ms)
 
     def _count_votes(self, now_ms: int) -> list[Effect]:
         """Become leader with a majority of votes, or candidate with one of pre-votes."""
-        if sum(self._votes.values()) >= self._majority:
+        if self._election.vote_count >= self._majority:
             return self._become_leader(now_ms)
-        if self.state is State.PROSPECTIVE and len(self._pre_votes) >= self._majority:
+        if self.state is State.PROSPECTIVE and self._election.pre_vote_count >= self._majority:
             return self._save_vote(Vote(self.epoch + 1, self.me), self._start_election)
         return []
 
     def _become_leader(self, now_ms: int) -> list[Effect]:
         self.state = State.LEADER
-        self._votes = {}
-        self._outdate_fetches()
+        self._election.forget_votes()
+        self._fetching.outdate()
         self.leader_id = self.me.node_id
-        self._election_at_ms = self._fetch_at_ms = self._fetch_number = None
+        self._election.due_ms = None
+        self._fetching.stop()
         self._leader = Leader(
             self.me, self.epoch, self.log, self._other_voters, now_ms, self._timeouts
         )
@@ -553,14 +532,13 @@ class Raft:
     def _become_unattached(self, now_ms: int) -> list[Effect]:
         """Stop leading, following or being a candidate, and look for a leader."""
         leader, self._leader = self._leader, None
-        self._votes = {}
+        self._election.forget_votes()
         self.leader_high_watermark = UNKNOWN_OFFSET
         self.state = State.UNATTACHED
-        self.leader_id = self._next_fetch_target = NO_NODE
-        self._fetch_number = None
-        self._fetch_at_ms = now_ms + self._timeouts.retry_backoff_ms
+        self.leader_id = self._fetching.next_target = NO_NODE
+        self._fetching.again_at(now_ms + self._timeouts.retry_backoff_ms)
         latest_ms = now_ms + 2 * self._timeouts.election_ms  # A follower may have waited longer.
-        if self._election_at_ms is None or self._election_at_ms > latest_ms or not self.is_voter:
+        if self._election.due_ms is None or self._election.due_ms > latest_ms or not self.is_voter:
             self._schedule_election(now_ms)
         return [] if leader is None else leader.resign(self._leader_hint())
 
@@ -570,8 +548,7 @@ class Raft:
             effects = self._leader.write_failed(now_ms)
             return effects if self._leader.has_begun else effects + self._become_unattached(now_ms)
         if self._other_voters:
-            self._fetch_number = None
-            self._fetch_at_ms = now_ms + self._timeouts.fetch_request_ms
+            self._fetching.again_at(now_ms + self._timeouts.fetch_request_ms)
         return []
 
     def _append_queued(self) -> list[Effect]:
@@ -612,10 +589,10 @@ class Raft:
         If the last fetch was lost, this tries another voter.
         """
         if not self._other_voters:
-            self._fetch_at_ms = None
+            self._fetching.due_ms = None
             return []
-        is_lost = self._fetch_number is not None
-        to = self._next_fetch_target
+        is_lost = self._fetching.open_number is not None
+        to = self._fetching.next_target
         if is_lost or to == NO_NODE:
             to = self._random.choice(self._other_voters)
         return self._fetch_from(to, now_ms)
@@ -627,14 +604,13 @@ class Raft:
         is_late = now_ms >= self._leader_heard_ms + self._timeouts.fetch_request_ms
         known = 0 if is_late else self.log.high_watermark
         ask = self._new_request(to, RaftFetchRequest(self.epoch, self.me, self.log.end, known))
-        self._fetch_number, self._fetch_target = ask.number, to
-        self._fetch_at_ms = now_ms + self._timeouts.fetch_request_ms
+        self._fetching.sent(ask.number, to, now_ms + self._timeouts.fetch_request_ms)
         return [ask]
 
     def _handle_fetch_response(self, response: RaftFetchResponse, now_ms: int) -> list[Effect]:
         # A leader of an earlier epoch has been replaced, and its records must not enter the log.
         if response.epoch != self.epoch:
-            self._next_fetch_target = NO_NODE
+            self._fetching.next_target = NO_NODE
             return []
         if response.leader_id != response.sender.node_id:
             return self._handle_leader_hint(response, now_ms)
@@ -662,11 +638,12 @@ class Raft:
         """Begin a write to the log, and send keep-alives if it takes long."""
 
         def written(now_ms: int) -> list[Effect]:
-            self._fetch_number = None  # A keep-alive without a response yet is not a lost fetch.
-            self._outdate_fetches()
+            # A keep-alive without a response yet is not a lost fetch.
+            self._fetching.open_number = None
+            self._fetching.outdate()
             return then(now_ms)
 
-        self._fetch_at_ms = now_ms + self._timeouts.fetch_wait_ms
+        self._fetching.due_ms = now_ms + self._timeouts.fetch_wait_ms
         return self._writes.begin_write(written, is_log=True)
 
     def _keep_alive(self, now_ms: int) -> list[Effect]:
@@ -679,9 +656,8 @@ class Raft:
         self, number: int, response: RaftFetchResponse, now_ms: int
     ) -> list[Effect]:
         """Note whether the leader is there. The first fetch after the write gets all other news."""
-        if self._fetch_number is not None and number >= self._first_valid_fetch:
-            self._fetch_number = None
-            self._fetch_at_ms = now_ms + self._timeouts.fetch_wait_ms
+        if self._fetching.open_number is not None and not self._fetching.is_outdated(number):
+            self._fetching.again_at(now_ms + self._timeouts.fetch_wait_ms)
             if (response.epoch, response.leader_id) == (self.epoch, self.leader_id):
                 self._become_follower(self.leader_id, now_ms)
         return []
@@ -702,21 +678,21 @@ class Raft:
         effects = (
             self._become_unattached(now_ms) if response.sender.node_id == self.leader_id else []
         )
-        self._next_fetch_target = (
+        self._fetching.next_target = (
             NO_NODE if response.leader_id == self.me.node_id else response.leader_id
         )
         return effects
 
     def _become_follower(self, leader_id: int, now_ms: int) -> None:
         self.state = State.FOLLOWER
-        self._votes = {}
-        self.leader_id = self._next_fetch_target = leader_id
+        self._election.forget_votes()
+        self.leader_id = self._fetching.next_target = leader_id
         self._leader_heard_ms = now_ms
         self._schedule_election(now_ms)
 
     def _follow_voter_change(self, now_ms: int) -> None:
         """Start or stop the election timer if the log has given or taken this node's vote."""
-        if self.is_voter != (self._election_at_ms is not None):
+        if self.is_voter != (self._election.due_ms is not None):
             self._schedule_election(now_ms)
 
 

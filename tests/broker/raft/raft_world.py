@@ -258,8 +258,10 @@ class World:
     def tell_who_is_gone(self, node_id):
         """Report the failure of all pending fetches to a stopped node."""
         for node in self.nodes.values():
-            if node.raft is not None and node.raft._fetch_target == node_id:
-                self.perform(node, node.raft.request_failed(node.raft._fetch_number, self.now_ms))
+            if node.raft is not None and node.raft._fetching.target == node_id:
+                self.perform(
+                    node, node.raft.request_failed(node.raft._fetching.open_number, self.now_ms)
+                )
 
     def note(self, message):
         kind = type(message.content).__name__

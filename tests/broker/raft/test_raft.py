@@ -344,8 +344,10 @@ def test_one_follower_that_cannot_reach_the_leader_does_not_disturb_it():
     world.cuts |= {(1, 3), (3, 1)}
     for _ in range(20):
         raft = world.raft(3)
-        if raft._fetch_number is not None:
-            world.perform(world.nodes[3], raft.request_failed(raft._fetch_number, world.now_ms))
+        if raft._fetching.open_number is not None:
+            world.perform(
+                world.nodes[3], raft.request_failed(raft._fetching.open_number, world.now_ms)
+            )
         world.run(100)
     assert (world.leader(), world.raft(1).epoch) == (1, epoch)
 
@@ -751,7 +753,9 @@ def test_batches_that_do_not_fit_are_not_taken():
         Batch(2, end.offset, end.offset + 1, ("newer than its leader",)),
     ):
         response = RaftFetchResponse(1, ReplicaKey(1, "disk-1"), 1, 9, batches=(batch,))
-        assert follower.receive_response(follower._fetch_number, response, world.now_ms) == []
+        assert (
+            follower.receive_response(follower._fetching.open_number, response, world.now_ms) == []
+        )
         follower.tick(world.now_ms + 60)
     assert follower.log.end == end
 
@@ -764,7 +768,7 @@ def test_committed_records_are_never_truncated():
     follower = world.raft(2)
     response = RaftFetchResponse(1, ReplicaKey(1, "disk-1"), 1, diverging=EpochAndOffset(1, 1))
     with pytest.raises(RaftError, match=r"offset 1\b"):
-        follower.receive_response(follower._fetch_number, response, world.now_ms)
+        follower.receive_response(follower._fetching.open_number, response, world.now_ms)
 
 
 def test_a_follower_stops_if_it_needs_a_snapshot():
@@ -773,7 +777,7 @@ def test_a_follower_stops_if_it_needs_a_snapshot():
     follower = world.raft(2)
     response = RaftFetchResponse(1, ReplicaKey(1, "disk-1"), 1, snapshot=EpochAndOffset(1, 9))
     with pytest.raises(RaftError, match="snapshot"):
-        follower.receive_response(follower._fetch_number, response, world.now_ms)
+        follower.receive_response(follower._fetching.open_number, response, world.now_ms)
 
 
 def test_a_proposal_has_records():
