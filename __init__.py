@@ -57,6 +57,7 @@ if TYPE_CHECKING:
         MechanismNotEnabled,
         NoOffset,
         NoToken,
+        OpenTransaction,
         ProducerFenced,
         UnknownAuthority,
         UnsupportedByCluster,
@@ -204,6 +205,7 @@ __all__ = [
     "OffsetAndTimestamp",
     "OffsetReset",
     "Offsets",
+    "OpenTransaction",
     "Partition",
     "PartitionFunction",
     "PartitionInfo",
@@ -282,8 +284,8 @@ _NAMES = {
     "client.errors": """
         AuthenticationFailed CannotConnect CertificateExpired ClientCertificateRejected
         ClientNotRunning DeserializationError KafkaTimeout LogTruncation MechanismNotEnabled
-        NoOffset NoToken ProducerFenced UnknownAuthority UnsupportedByCluster WrongCredentials
-        WrongHostName WrongSecurityProtocol
+        NoOffset NoToken OpenTransaction ProducerFenced UnknownAuthority UnsupportedByCluster
+        WrongCredentials WrongHostName WrongSecurityProtocol
     """,
     "client.group.offsets": "GroupMetadata Offsets",
     "client.network.metadata": "BrokerAddress PartitionInfo TopicInfo",

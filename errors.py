@@ -18,6 +18,7 @@ if TYPE_CHECKING:
         InvalidRecord,
         LogTruncation,
         NoOffset,
+        OpenTransaction,
         ProducerFenced,
         TransactionTimedOut,
     )
@@ -221,6 +222,7 @@ __all__ = [
     "MechanismNotEnabled",
     "NoOffset",
     "NoToken",
+    "OpenTransaction",
     "Pause",
     "Postpone",
     "ProducerFenced",
@@ -242,7 +244,7 @@ __all__ = [
 _NAMES = {
     "protocol.errors": " ".join(map(class_name, set(ErrorCode) - {ErrorCode.NONE})),
     "client.errors": """
-        ClientNotRunning DeserializationError LogTruncation NoOffset ProducerFenced
+        ClientNotRunning DeserializationError LogTruncation NoOffset OpenTransaction ProducerFenced
         TransactionTimedOut
     """,
     "client.work.handler": """

@@ -10,7 +10,7 @@ copies                                       writes jobs and dead letters, whate
 errors, record, serializers                  their exceptions and data
 conversion                                   converts typed values to JSON and back
 reading                                      reads a known range of offsets
-finite_consumer                              reads to the end, also beside an open transaction
+finite_consumer                              reads to the end for the commands and the test kit
 node_events                                  merges the recent events of all nodes by time
 
 blocking/                                    the same classes with blocking methods

@@ -1,6 +1,6 @@
 """The consumer: reads records of partitions in order, starting at a position in each.
 
-    broker ──> fetcher ──> buffer ──> getone, getmany, async for
+    broker ──> fetcher ──> buffer ──> async for, until_end, batches, getone, getmany
 
     Consumer("orders", group_id="billing")   shares the partitions with the other group members
     Consumer("orders")                       reads all partitions, including those added later
@@ -10,38 +10,64 @@ Reading starts at the group's committed offset, or where `auto_offset_reset` say
 `seek` changes the position.
 
     async for record in consumer     waits for records without a time limit
+    until_end()                      stops at the present ends of the partitions (consume/ends)
+    batches(size, timeout_ms)        yields lists of records
     getmany(timeout_ms)              returns the records that arrive in time, perhaps none
     getone(timeout_ms)               returns a record, or raises KafkaTimeout
 
 A program that asks for records is done with the previous ones. Only then does the consumer give up
 partitions, call rebalance listeners and commit positions (see consume/session). The last records
 are unconfirmed until then, or until `commit`. Python does not tell a loop that is finished from one
-that a caught exception has ended, so `close`, `unsubscribe` and `assign` never commit them.
+that a caught exception has ended, so `close`, `unsubscribe` and `assign` never commit them. Nor
+does `commit()` during an exception, and a second reader is refused (see consume/readers).
 
 Invariants: records of a partition come in ascending order of offset. `position` is the offset after
-the last returned record. Every wait has a time limit, except that of `async for`.
+the last returned record. Every wait has a time limit, except those of `async for` and `batches`.
 """
 
+import asyncio
+import inspect
 import logging
 import sys
 import time
 from asyncio.tasks import sleep
-from collections.abc import AsyncIterator, Callable, Generator, Iterable, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Callable,
+    Coroutine,
+    Generator,
+    Iterable,
+    Mapping,
+    Sequence,
+)
 from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
+from itertools import chain
 from random import Random, SystemRandom
 from types import TracebackType
-from typing import TYPE_CHECKING, Final, Generic, Literal, Self, SupportsIndex, Unpack
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, SupportsIndex, TypeVar, Unpack
 
 from ..protocol.assignors import ASSIGNORS, Assignor
 from ..protocol.offset_reset import duration_ms
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
 from .consume.deserializing import Deserializer, record_deserializer
+from .consume.ends import CHECK_MS, Ends
 from .consume.feed import PartitionFeed
 from .consume.fetcher import FetcherSettings
 from .consume.positions import READ_COMMITTED, READ_UNCOMMITTED, PositionSettings
+from .consume.readers import (
+    Call,
+    Loop,
+    Reader,
+    Restartable,
+    SoleReader,
+    current_reader,
+    may_have_failed,
+    start_loop,
+)
 from .consume.session import (
     ConsumerSession,
     GroupProtocol,
@@ -56,11 +82,11 @@ from .errors import ClientNotRunning, KafkaError, KafkaTimeout, last_error
 from .foreign_methods import ForeignMethod
 from .group.coordinator import Coordinator
 from .group.member import MemberSettings
-from .group.offsets import GroupMetadata, Offsets, committable, fetch_committed
+from .group.offsets import CommittedOffsets, GroupMetadata, Offsets, committable, fetch_committed
 from .network.requests import EARLIEST, LATEST, OffsetAndTimestamp, list_offsets
 from .options.config import Default, options_of, suggest_keywords, value_of
 from .options.security_options import SecurityOptions
-from .record import ConsumerRecord, Key, Value
+from .record import ConsumerRecord, Key, OffsetAndMetadata, Value
 
 log = logging.getLogger(__name__)
 
@@ -84,8 +110,25 @@ SESSION_TIMEOUT_MS: Final = Default(10_000)
 HEARTBEAT_INTERVAL_MS: Final = Default(300)
 
 
+Method = TypeVar("Method", bound=Callable[..., Coroutine[Any, Any, Any]])
+
+
+def _marked_async(method: Method) -> Method:
+    """Let mocks and schedulers take a method that returns a coroutine for an `async def`."""
+    if sys.version_info >= (3, 12):
+        return inspect.markcoroutinefunction(method)
+    # Python 3.11 has no marker. There, only `inspect` reads this flag, and calls do not.
+    method.__code__ = method.__code__.replace(
+        co_flags=method.__code__.co_flags | inspect.CO_COROUTINE
+    )
+    return method
+
+
 class Consumer(Client[ConsumerSession], Generic[Key, Value]):
-    """Reads records; only one task at a time may use it.
+    """Reads records.
+
+    With automatic commits, it has one reader at a time: a second task or thread that loops over it,
+    or waits for records, gets RuntimeError. To process records concurrently, use a `Worker`.
 
     Without a `group_id`, it reads all partitions of its topics, also those added later, and commits
     nothing.
@@ -99,8 +142,14 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
     """Whether the consumer closes after an exception, which may have undone earlier work too."""
     _is_in_transactions = False
     """Whether transactions commit its offsets; this consumer does not learn how they end."""
-    _owes_warning = False
-    """Whether partitions with unconfirmed records are being given up, so far without a warning."""
+    _repeated_count = 0
+    """The unconfirmed records of partitions that are being given up, so far without a warning."""
+    _ends: Ends | None = None
+    """The ends of the last call for records."""
+    _postponed: tuple[dict[TopicPartition, OffsetAndMetadata], Reader] | None = None
+    """The offsets of a `commit()` during an exception, and its caller."""
+    _error_at_read: BaseException | None = None
+    """The exception that the program was handling when it last asked for records."""
     _timeout: KafkaTimeout | None = None
     """The last error of this kind that `getone` raised; the program may have caught it."""
 
@@ -248,6 +297,7 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         self._feed = PartitionFeed(
             self, self._subscription, lambda: self._running, self._require_running
         )
+        self._sole_reader = SoleReader() if enable_auto_commit and group_id is not None else None
         self._since_yield = 0
         self._returned: ConsumerRecord | Loan | dict[TopicPartition, int] | None = {}
         """What the program got last; see `_unconfirmed`. None while it waits, or after an error."""
@@ -311,7 +361,8 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
 
         A record counts as processed when the program has asked for more, or has called `commit`.
         The group gets the others again, and the consumer warns of them. During an exception, as in
-        `finally`, this commits nothing, unless the exception came from a call for records.
+        `finally`, this commits nothing, unless the exception came from a call for records other
+        than `until_end`.
         """
         await self._close(sys.exception())
 
@@ -385,8 +436,9 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
         timeout_ms = self._settings.timeout_ms if timeout_ms is None else timeout_ms
         deadline_ms = self._require_running().network.now_ms() + timeout_ms
+        call = Call(current_reader(), sys.exception())
         while True:
-            state = await self._wait_for_records(deadline_ms)
+            state = await self._wait_for_records(deadline_ms, call)
             if state is None:
                 raise self._timed_out(timeout_ms)
             for record in state.decoding or ():
@@ -401,12 +453,17 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         Returns at most `max_records`, by default max_poll_records. The dict is empty if no records
         arrive.
         """
+        return await self._getmany(Call(current_reader(), sys.exception()), timeout_ms, max_records)
+
+    async def _getmany(
+        self, call: Call, timeout_ms: int, max_records: int | None
+    ) -> dict[TopicPartition, list[ConsumerRecord]]:
         room = self._max_poll_records if max_records is None else max_records
         running = self._require_running()
         batches: dict[TopicPartition, list[ConsumerRecord]] = {}
         try:
             deadline_ms = running.network.now_ms() + timeout_ms
-            state = await self._wait_for_records(deadline_ms)
+            state = await self._wait_for_records(deadline_ms, call)
             while state is not None and state.decoding is not None and room > 0:
                 records = batches.setdefault(state.name, [])
                 count = len(records)
@@ -417,23 +474,54 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
                 state = running.fetcher.next_partition()
                 if state is None and not any(batches.values()):
                     # The last call had taken all records of the batch.
-                    state = await self._wait_for_records(deadline_ms)
+                    state = await self._wait_for_records(deadline_ms, call)
         except KafkaError:
             # If there are records, return them; the partition raises its error at the next call.
             if not any(batches.values()):
                 raise
         except BaseException:
-            self._put_back(records[0] for records in batches.values() if records)
+            if batches:
+                self._put_back(records[0] for records in batches.values() if records)
             raise
         batches = {name: records for name, records in batches.items() if records}
         self._returned = {name: records[0].offset for name, records in batches.items()}
         return batches
 
-    async def __aiter__(self) -> AsyncIterator[ConsumerRecord[Key, Value]]:
+    def __aiter__(self) -> AsyncIterator[ConsumerRecord[Key, Value]]:
         """Yield records without end, as `async for record in consumer`."""
+        return start_loop(partial(self._records, None))
+
+    def until_end(self) -> AsyncIterator[ConsumerRecord[Key, Value]]:
+        """Yield the records up to the ends that the partitions have when this loop gets them.
+
+        A member of a group waits for its assignment, follows rebalances, and reads only its own
+        partitions. The end of the loop confirms the last record, and `close` commits it.
+
+        Raises OpenTransaction if a transaction hides records for 5 seconds, and KafkaTimeout after
+        `default_api_timeout_ms` without progress.
+        """
+        return Restartable(partial(start_loop, partial(self._records, Ends())))
+
+    def batches(
+        self, size: int = 100, timeout_ms: int = 1000, *, until_end: bool = False
+    ) -> AsyncIterator[list[ConsumerRecord[Key, Value]]]:
+        """Yield lists of `size` records, or of those that arrive within `timeout_ms` of the first.
+
+        A list is never empty, and is processed when the program asks for the next. No commit covers
+        the records of a list that is still being filled. With `until_end`, the loop ends as that of
+        `until_end()` does.
+        """
+        check_batch_options(size, timeout_ms)
+        generate = partial(self._batches, size, timeout_ms, Ends() if until_end else None)
+        return Restartable(partial(start_loop, generate))
+
+    async def _records(self, ends: Ends | None, loop: Loop) -> AsyncIterator[ConsumerRecord]:
         subscription = self._subscription
         while True:
-            state = await self._wait_for_records(None)
+            call = Call(current_reader(), sys.exception(), loop, ends)
+            state = await self._wait_for_records(None, call)
+            if state is None and ends is not None:
+                return
             epoch = subscription.epoch
             for record in (state and state.decoding) or ():
                 self._returned = record
@@ -443,12 +531,20 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
                 if subscription.epoch != epoch or self._since_yield >= RECORDS_BETWEEN_YIELDS:
                     break
 
+    async def _batches(
+        self, size: int, timeout_ms: int, ends: Ends | None, loop: Loop
+    ) -> AsyncIterator[list[ConsumerRecord]]:
+        while batch := await self._collect(
+            Call(current_reader(), sys.exception(), loop, ends), size, timeout_ms
+        ):
+            yield list(chain.from_iterable(batch.values()))
+
     async def position(self, partition: Partition) -> int:
         """Return the offset of the next record to return; wait until it is known."""
         running = self._require_running()
         state = self._subscription.state(TopicPartition(*partition))
         deadline_ms = running.network.now_ms() + self._settings.timeout_ms
-        while state.position is None:
+        while (position := state.returned_position) is None:
             running.fetcher.raise_error(state)
             if not await running.fetcher.updated.wait(deadline_ms):
                 name = f"{state.name.topic}-{state.name.partition}"
@@ -456,14 +552,15 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
                     f"could not determine the position in {name} within "
                     f"{self._settings.timeout_ms} ms{self._last_error()}"
                 )
-        return state.position
+        return position.offset
 
     def positions(self) -> dict[TopicPartition, int]:
         """Return the offset of the next record to return, for each partition where it is known."""
         states = self._subscription.partitions.values()
-        return {state.name: state.position for state in states if state.position is not None}
+        return {each.name: at.offset for each in states if (at := each.returned_position)}
 
-    async def commit(self, offsets: Offsets | ConsumerRecord | None = None) -> None:
+    @_marked_async
+    def commit(self, offsets: Offsets | ConsumerRecord | None = None) -> Coroutine[Any, Any, None]:
         """Commit offsets for the group; return when the coordinator has stored them.
 
         `None` commits the position of each partition. A record commits itself and all records
@@ -472,22 +569,62 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         consumer is no longer a member. Offsets of a topic that was deleted and created again since
         they were read are left out, with a warning.
 
-        Call this after processing, and never in `finally`, where it would commit a failed record.
+        During an exception, as in `finally`, `commit()` postpones the last records, which may have
+        failed. The next call for records commits them, and so does a `close` without an exception,
+        unless the caller's task has failed or its thread has ended.
 
         If a rebalance has only moved a partition to another member, a late commit succeeds, and can
         set the offset back. So commit records before asking for more, or in
         `on_partitions_revoked`.
         """
+        # Not `async def`: `shield` or `wait_for` would run that in a task without the exception.
+        return self._commit(offsets, sys.exception(), current_reader())
+
+    async def _commit(
+        self, offsets: Offsets | ConsumerRecord | None, error: BaseException | None, caller: Reader
+    ) -> None:
         group, _ = self._require_group()
-        if offsets is None:  # The caller may be a listener, which does not know why it is called.
-            self._warn_of_unconfirmed()
-            if self._is_unfinished:
-                return
+        if offsets is not None:
+            return await self._commit_offsets(committable(offsets))
+        self._warn_of_unconfirmed()  # The caller may be a listener, which does not know of `close`.
+        if self._is_unfinished:
+            return None
+        unconfirmed, wanted = self._unconfirmed(), group.commits.positions()
+        postponed: dict[TopicPartition, OffsetAndMetadata] = {}
+        if error is not None and error is not self._error_at_read:
+            for name, first in unconfirmed.items():
+                if name in wanted and first < wanted[name].offset:
+                    postponed[name] = wanted[name]
+                    wanted[name] = wanted[name]._replace(offset=first)
+        try:
+            return await self._commit_offsets(wanted)
+        finally:
+            if postponed:
+                self._postponed = postponed, caller
+                self._subscription.interrupt()  # The next record must not come from the open batch.
+
+    async def _commit_offsets(self, wanted: CommittedOffsets) -> None:
+        group, _ = self._require_group()
         unconfirmed = self._unconfirmed()
-        wanted = group.commits.positions() if offsets is None else committable(offsets)
         for name in unconfirmed.keys() & wanted.keys():
             unconfirmed[name] = max(unconfirmed[name], wanted[name].offset)
+        self._drop_postponed(wanted)  # These offsets are newer.
         await group.commits.commit(wanted, self._settings.timeout_ms)
+
+    async def _commit_postponed(self) -> None:
+        """Commit the postponed offsets, since the program has got over its exception."""
+        postponed, self._postponed = self._postponed, None
+        if postponed is not None and not may_have_failed(postponed[1]):
+            try:
+                await self._commit_offsets(postponed[0])
+            except KafkaError as error:
+                log.warning("a postponed commit failed: %s", error)
+
+    def _drop_postponed(self, names: Iterable[TopicPartition]) -> None:
+        if self._postponed is not None:
+            for name in names:
+                self._postponed[0].pop(name, None)
+            self._postponed = self._postponed if self._postponed[0] else None
 
     async def committed(self, partition: Partition) -> int | None:
         """Return the group's committed offset of any partition, or None.
@@ -614,41 +751,115 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         network = self._require_running().network
         return set(range(len((await network.topic(topic, self._settings.timeout_ms)).partitions)))
 
-    async def _wait_for_records(self, deadline_ms: int | None) -> PartitionState | None:
-        """Return a partition with records that are ready, or None after the deadline."""
-        self._returned = None
-        self._feed.is_interrupted = False
-        if self._since_yield >= RECORDS_BETWEEN_YIELDS:
-            self._since_yield = 0
-            await sleep(0)
-        state = None
-        try:
-            while not self._feed.is_interrupted:
-                running = self._require_running()
-                if running.is_ending:
-                    raise ClientNotRunning("this consumer is being closed")
-                is_settled = running.group is None or await running.group.poll(deadline_ms)
-                if running.fetcher.positions.replaced:
-                    self._restart_replaced()
-                state = running.fetcher.next_partition() if is_settled else None
-                if state is not None:
-                    self._since_yield += 1
-                    break
-                if is_settled:
-                    running.raise_refusal()
-                now_ms = running.network.now_ms()
-                until_ms = (
-                    now_ms + self._settings.timeout_ms if deadline_ms is None else deadline_ms
+    async def _collect(
+        self, call: Call, size: int, timeout_ms: int
+    ) -> dict[TopicPartition, list[ConsumerRecord]]:
+        """Return the records of one batch by partition; none if the call has reached its ends."""
+        running = self._require_running()
+        if running.collecting.locked():
+            await self._admit(call)
+        states: dict[PartitionState, None] = {}
+        async with running.collecting:
+            try:
+                await self._fill(states, call, size, timeout_ms)
+            except BaseException as error:
+                # These errors recur at the next call, so the records before them come first.
+                recurs = isinstance(error, KafkaTimeout) and call.ends is not None
+                recurs |= any(
+                    error is each.error for each in self._subscription.partitions.values()
                 )
+                if not (recurs and any(each.collected for each in states)):
+                    for state in states:
+                        state.put_back_collected()
+                    self._wake()
+                    raise
+            batch = {each.name: records for each in states if (records := each.take_collected())}
+        self._returned = {name: records[0].offset for name, records in batch.items()}
+        return batch
+
+    async def _fill(
+        self, states: dict[PartitionState, None], call: Call, size: int, timeout_ms: int
+    ) -> None:
+        """Collect records in their partitions, and add these to `states`."""
+        network, deadline_ms, count = self._require_running().network, None, 0
+        while count < size:
+            state = await self._wait_for_records(deadline_ms, call)
+            count = sum(len(each.collected) for each in states)  # A rebalance may drop some.
+            if state is None and (count or deadline_ms is None):
+                return
+            if not count:
+                deadline_ms = None
+            if state is not None:
+                states[state], before = None, len(state.collected)
+                state.collect(size - count)
+                count += len(state.collected) - before
+                self._since_yield += len(state.collected) - before
+            if count and deadline_ms is None:
+                deadline_ms = network.now_ms() + timeout_ms
+
+    async def _admit(self, call: Call) -> None:
+        """Raise RuntimeError unless this caller may read; that changes nothing."""
+        if self._running is not None and self._running.group is not None:
+            self._running.group.refuse_listener()
+        if self._sole_reader is not None and not self._feed.is_handed_over:
+            await self._sole_reader.admit(call, bool(self._returned))
+
+    async def _wait_for_records(self, deadline_ms: int | None, call: Call) -> PartitionState | None:
+        """Return a partition with ready records; None after the deadline, or at the ends."""
+        await self._admit(call)
+        self._subscription.withdraw_offer()
+        # From here on, `close` regards all records that were handed out as processed.
+        self._returned, self._error_at_read = None, call.error
+        self._feed.is_interrupted = False
+        if self._sole_reader is not None:
+            self._sole_reader.waiting = asyncio.current_task()
+        try:
+            if self._postponed is not None:
+                await self._commit_postponed()
+            if self._since_yield >= RECORDS_BETWEEN_YIELDS:
                 self._since_yield = 0
-                has_update = await running.fetcher.updated.wait(until_ms)
-                if not has_update and deadline_ms is not None:
-                    break
-            return state
+                await sleep(0)
+            return await self._poll(deadline_ms, call.ends)
         finally:
             # This runs after a timeout, an error or a cancellation as well.
+            if self._sole_reader is not None:
+                self._sole_reader.waiting = None
             if self._running is not None and self._running.group is not None:
                 self._running.group.begin_processing()
+
+    async def _poll(self, deadline_ms: int | None, ends: Ends | None) -> PartitionState | None:
+        if ends is not None:
+            ends.begin_wait(self._require_running().network.now_ms())
+        while not self._feed.is_interrupted:
+            running = self._require_running()
+            if running.is_ending:
+                raise ClientNotRunning("this consumer is being closed")
+            until_ms = deadline_ms
+            if ends is not None:
+                until_ms = min(running.network.now_ms() + CHECK_MS, deadline_ms or sys.maxsize)
+            is_settled = running.group is None or await running.group.poll(until_ms)
+            if running.fetcher.positions.replaced:
+                self._restart_replaced()
+            if ends is not self._ends:
+                self._ends = ends
+                self._subscription.end_at({})
+                self._wake()
+            if ends is not None and is_settled and await ends.update(running):
+                continue
+            state = running.fetcher.next_partition() if is_settled else None
+            if state is not None:
+                self._since_yield += 1
+                return state
+            if is_settled:
+                running.raise_refusal()
+            if ends is not None and await ends.are_reached(running, is_settled):
+                return None
+            if until_ms is None:
+                until_ms = running.network.now_ms() + self._settings.timeout_ms
+            self._since_yield = 0
+            if not await running.fetcher.updated.wait(until_ms) and until_ms == deadline_ms:
+                break
+        return None
 
     def _restart_replaced(self) -> None:
         """Follow topics that were created again; the program is done with their old records."""
@@ -730,13 +941,17 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         self._lifetime.check_loop()
         running.is_ending = True
         self._unconfirmed()  # The program may have taken nothing from a loan.
-        self._is_unfinished = has_failed and self._returned is not None
+        # A program may collect the records of `until_end`, and process them after the loop.
+        self._is_unfinished = has_failed and (self._returned is not None or self._ends is not None)
         try:
+            if not has_failed:
+                await self._commit_postponed()
             # This consumer must still run, because the rebalance listener may commit offsets.
             with self._giving_up(self.assignment()):
                 await running.leave(commits=not self._is_unfinished)
         finally:
             self._running, self._is_unfinished, self._earlier_error = None, False, None
+            self._postponed = self._error_at_read = None
             self._lifetime.closed()
             await running.close()
 
@@ -750,36 +965,44 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         return {} if last is None else last
 
     @contextmanager
-    def _giving_up(self, names: Iterable[TopicPartition]) -> Generator[None]:
+    def _giving_up(self, names: set[TopicPartition]) -> Generator[None]:
         """Move the positions back to the unconfirmed records, so that no commit covers these."""
         if self.group_id is not None and not self._feed.is_handed_over:
             self._subscription.interrupt()  # Another task may be in the middle of `async for`.
             unconfirmed = self._unconfirmed()
             for state in map(self._subscription.state, names):
-                first = unconfirmed.pop(state.name, None)
-                if self._is_unfinished and state.was_read and state.position != state.committed:
-                    self._owes_warning = True
-                if first is not None and first < (state.position or 0):
-                    state.set_position(first, state.position_epoch, state.checked_epoch)
-                    state.last_commit = None  # Repeating it could undo a transaction's commit.
-                    if self._is_in_transactions:
-                        state.committed = first  # So could an automatic commit.
-                    else:
-                        self._owes_warning = True
-            if self._settings.group.auto_commit_interval_ms is not None:
+                self._rewind(state, unconfirmed.pop(state.name, None))
+            if self._settings.group.auto_commit_interval_ms is not None or self._postponed:
                 self._warn_of_unconfirmed()
+            self._drop_postponed(names)
         try:
             yield
         finally:
-            self._owes_warning = False
+            self._repeated_count = 0
+
+    def _rewind(self, state: PartitionState, first: int | None) -> None:
+        """Go back to the first unconfirmed record, and count the records that will come again."""
+        position = start = at.offset if (at := state.returned_position) else 0
+        if first is not None and first < position:
+            state.set_position(first, state.position_epoch, state.checked_epoch)
+            state.last_commit = None  # Repeating it could undo a transaction's commit.
+            if self._is_in_transactions:
+                state.committed = first  # So could an automatic commit.
+                return
+            start = first
+        if self._is_unfinished and state.read_from is not None:
+            start = min(start, state.read_from if state.committed is None else state.committed)
+        self._repeated_count += position - start
 
     def _warn_of_unconfirmed(self) -> None:
-        if self._owes_warning:
-            self._owes_warning = False
+        count, self._repeated_count = self._repeated_count, 0
+        if count:
             log.warning(
-                "group %r will get the last records again, because the program has not confirmed "
-                "them: call commit() after processing, and never in `finally`",
+                "group %r will get %s again, because the program has not confirmed them: read "
+                "with until_end(), or call commit(record) after processing",
                 self.group_id,
+                # Markers and compaction leave offsets without a record.
+                "1 record" if count == 1 else f"up to {count} records",
             )
 
     def _require_group(self) -> tuple[GroupSession, Coordinator]:
@@ -811,6 +1034,18 @@ def _check_protocol_options(protocol: GroupProtocol, **is_set: bool) -> None:
     ]
     if problems:
         raise ValueError(f'group_protocol="{protocol}" has no option {", and no ".join(problems)}')
+
+
+def check_batch_options(size: object, timeout_ms: object) -> None:
+    """Raise TypeError or ValueError unless these are valid arguments of `batches`."""
+    if not isinstance(size, int) or isinstance(size, bool):
+        raise TypeError(f"size must be an int, not {size!r}")
+    if not isinstance(timeout_ms, int | float):
+        raise TypeError(f"timeout_ms must be a number, not {timeout_ms!r}")
+    if size < 1:
+        raise ValueError(f"size must be 1 or more, not {size}")
+    if not 0 <= timeout_ms < sys.maxsize:
+        raise ValueError(f"timeout_ms must be 0 or more, and finite, not {timeout_ms}")
 
 
 def reset_time(

@@ -1,6 +1,7 @@
 """Errors that the client itself raises; those of brokers are in protocol/errors.
 
     KafkaTimeout           an operation did not finish in time; the message names it
+    OpenTransaction        an open transaction keeps a consumer from reading to the end
     CannotConnect          no broker can be reached
     WrongSecurityProtocol  the same, because the listener expects something else; also NoToken
     AuthenticationFailed   TLS or SASL has failed; each cause has a subclass (transport/errors)
@@ -49,6 +50,7 @@ __all__ = [
     "MechanismNotEnabled",
     "NoOffset",
     "NoToken",
+    "OpenTransaction",
     "UnknownAuthority",
     "UnsupportedByCluster",
     "WrongCredentials",
@@ -62,6 +64,11 @@ class ClientNotRunning(KafkaError):
     """The client was used before start() or after close(); `async with` calls both."""
 
     code = ErrorCode.INVALID_REQUEST
+
+
+@public
+class OpenTransaction(KafkaTimeout):
+    """An open transaction hides records from `Consumer.until_end`."""
 
 
 @public

@@ -20,13 +20,14 @@ record is not handed out after its lock has ended. Every wait has a time limit, 
 
 import asyncio
 import logging
-import threading
+import sys
 from asyncio.tasks import sleep
 from collections.abc import AsyncIterator, Coroutine, Iterable, Mapping
 from functools import partial
 from itertools import groupby
 from operator import itemgetter
 from random import Random, SystemRandom
+from types import TracebackType
 from typing import Any, Final, Generic, Literal, Self, Unpack
 
 from ..protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE, RENEW
@@ -36,6 +37,7 @@ from ..protocol.errors import KafkaError
 from ..protocol.topic_partition import TopicPartition
 from .client import Client
 from .consume.deserializing import Deserializer
+from .consume.readers import current_reader, has_ended, may_have_failed
 from .consume.subscription import TopicSelection
 from .errors import ClientNotRunning, KafkaTimeout, UnsupportedByCluster, last_error
 from .group.coordinator import Coordinator
@@ -217,13 +219,31 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         So this releases the last ones, and warns of them. It first waits for a fetch in progress,
         for up to `fetch_max_wait_ms`.
         """
+        await self._stop(has_failed=sys.exception() is not None)
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        """Close; after an error, release the records that `commit` has postponed."""
+        await self._stop(has_failed=error is not None)
+
+    async def _end(self) -> None:
+        """Close for a program that has not; it is unknown how the program has ended."""
+        await self._stop(has_failed=True)
+
+    async def _stop(self, *, has_failed: bool) -> None:
         if self._running is None:
             return
         self._lifetime.check_loop()
         (network, driver, fetcher, implicit_acks), self._running = self._running, None
         self._lifetime.closed()
         try:
-            self._settle(fetcher, implicit_acks.close())
+            self._settle(
+                fetcher, implicit_acks.close(lambda each: has_failed or self._may_have_failed(each))
+            )
             await fetcher.close()
             await driver.close()
         finally:
@@ -245,7 +265,8 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
 
     def getone(self, timeout_ms: int | None = None) -> Coroutine[Any, Any, ShareRecord[Key, Value]]:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
-        return self._getone(_caller(), timeout_ms)
+        # Not `async def`: `wait_for` or `gather` may run that in a task that only returns records.
+        return self._getone(current_reader(), sys.exception(), timeout_ms)
 
     def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None
@@ -256,7 +277,7 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         So ask for no more than the program can process before they expire. The dict is empty if no
         records arrive.
         """
-        return self._getmany(_caller(), timeout_ms, max_records)
+        return self._getmany(current_reader(), sys.exception(), timeout_ms, max_records)
 
     async def __aiter__(self) -> AsyncIterator[ShareRecord[Key, Value]]:
         """Yield records without end, as `async for record in consumer`.
@@ -265,7 +286,7 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         """
         loop = object()
         while True:
-            yield await self._getone(asyncio.current_task(), FOR_EVER_MS, loop)
+            yield await self._getone(asyncio.current_task(), sys.exception(), FOR_EVER_MS, loop)
 
     def acknowledge(
         self, record: ShareRecord, kind: AcknowledgeType = "accept"
@@ -298,14 +319,20 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         """Wait for all acknowledgements; in implicit mode, first accept the caller's records.
 
         Returns an error for each partition in which one has failed since the last commit.
+        During an exception, as in `finally`, it postpones the records, which may have failed: the
+        caller's next call for records accepts them, and so does a `close` without an exception.
         """
-        return await self._commit(asyncio.current_task())
+        return await self._commit(asyncio.current_task(), sys.exception())
 
     async def _getone(
-        self, caller: object, timeout_ms: int | None, loop: object = None
+        self,
+        caller: object,
+        handled: BaseException | None,
+        timeout_ms: int | None,
+        loop: object = None,
     ) -> ShareRecord:
         timeout_ms = self._timeout_ms if timeout_ms is None else timeout_ms
-        for record in await self._take(caller, timeout_ms, None, loop):
+        for record in await self._take(caller, handled, timeout_ms, None, loop):
             return record
         _, driver, fetcher, _ = self._require_running()
         why = "" if driver.member.owned else ": no partitions assigned"
@@ -313,18 +340,31 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         raise KafkaTimeout(f"no records within {timeout_ms} ms{why}{last_error(error)}")
 
     async def _getmany(
-        self, caller: object, timeout_ms: int, max_records: int | None
+        self,
+        caller: object,
+        handled: BaseException | None,
+        timeout_ms: int,
+        max_records: int | None,
     ) -> dict[TopicPartition, list[ShareRecord]]:
         count = self._max_poll_records if max_records is None else max_records
         batches: dict[TopicPartition, list[ShareRecord]] = {}
-        for name, records in groupby(await self._take(caller, timeout_ms, count), itemgetter(0, 1)):
+        taken = await self._take(caller, handled, timeout_ms, count)
+        for name, records in groupby(taken, itemgetter(0, 1)):
             batches.setdefault(TopicPartition(*name), []).extend(records)
         return batches
 
     async def _take(
-        self, caller: object, timeout_ms: int, count: int | None, loop: object = None
+        self,
+        caller: object,
+        handled: BaseException | None,
+        timeout_ms: int,
+        count: int | None,
+        loop: object = None,
     ) -> list[ShareRecord]:
-        """Return up to `count` records; with None one, although a fetch may get more."""
+        """Return up to `count` records; with None one, although a fetch may get more.
+
+        `handled` is the exception that the caller is handling.
+        """
         network, driver, fetcher, implicit_acks = running = self._require_running()
         self._lifetime.check_loop()
         self._feed.is_interrupted = False
@@ -340,7 +380,7 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
                 raise fetcher.errors.popleft()
             if records := self._feed.from_buffer(fetcher, 1 if count is None else count):
                 if self._is_implicit and not self._feed.is_handed_over:
-                    implicit_acks.take(caller, records, loop)
+                    implicit_acks.take(caller, records, loop, handled)
                 return records
             if fetcher.errors:
                 continue
@@ -382,17 +422,22 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
         network.track(self._topics)
         driver.perform(driver.member.subscribe(self._topics, network.now_ms()))
 
-    async def _commit(self, caller: object) -> dict[TopicPartition, KafkaError]:
+    async def _commit(
+        self, caller: object, handled: BaseException | None
+    ) -> dict[TopicPartition, KafkaError]:
         _, _, fetcher, implicit_acks = self._require_running()
         self._lifetime.check_loop()
-        self._settle(fetcher, implicit_acks.commit(caller))
+        self._settle(fetcher, implicit_acks.commit(caller, handled))
         await fetcher.flush()
         failed, fetcher.failed = fetcher.failed, {}
         return failed
 
     def _has_ended(self, caller: Any) -> bool:
         """Return whether a task or thread that has taken records has ended."""
-        return not caller.is_alive() if isinstance(caller, threading.Thread) else caller.done()
+        return has_ended(caller)
+
+    def _may_have_failed(self, caller: Any) -> bool:
+        return may_have_failed(caller)
 
     def _settle(self, fetcher: ShareFetcher, records: Iterable[tuple[ShareRecord, int]]) -> None:
         """Send implicit acknowledgements."""
@@ -403,20 +448,9 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
                 self._has_warned = True
                 log.warning(
                     "share group %r will get records again, because the program has not confirmed "
-                    "them: call commit() after processing, and never in `finally`",
+                    "them: call commit() after processing",
                     self._group_id,
                 )
-
-
-def _caller() -> object:
-    """Return the task or thread that will process the records of a call.
-
-    A coroutine could not tell: `wait_for` or `gather` may run it in a task that only returns them.
-    """
-    try:
-        return asyncio.current_task() or threading.current_thread()
-    except RuntimeError:  # The call is for the event loop of another thread.
-        return threading.current_thread()
 
 
 def _is_other_task(caller: object) -> bool:

@@ -164,7 +164,7 @@ class Kafka(ABC):
             default_api_timeout_ms=timeout_ms,
             request_timeout_ms=timeout_ms,
         )
-        return background_loop().run(read_topic(consumer, topic, end_s, wait_ms))
+        return background_loop().run(read_topic(consumer, topic, wait_ms))
 
     def disconnect(self) -> None:
         """Close the connections behind these methods; the next call opens new ones."""

@@ -38,7 +38,7 @@ MADE_BY_THE_LIBRARY = {
 INTERFACES = {"Clock", "Kafka", "RebalanceListener", "SessionOutbox"}
 """Classes whose objects belong to a subclass."""
 INTERNAL_ERRORS = {
-    *("LifespanEnded", "NotCalled", "NotStarted", "NothingToShift", "OpenTransaction"),
+    *("LifespanEnded", "NotCalled", "NotStarted", "NothingToShift"),
     *("ServiceFailed", "WrongUsage"),
 }
 """The library catches these itself."""

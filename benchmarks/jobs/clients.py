@@ -69,6 +69,12 @@ class Client(ABC):
             if not count:
                 return
 
+    async def read_batches(self, batches: Any, count: int) -> None:
+        async for batch in batches:
+            count -= sum([bool(record.value) for record in batch])
+            if count <= 0:
+                return
+
     async def read_list(self, consumer: Any) -> int:
         lists = await consumer.getmany(timeout_ms=POLL_MS, max_records=POLL_RECORDS)
         return sum([bool(record.value) for records in lists.values() for record in records])
@@ -95,6 +101,12 @@ class BlockingClient(Client):
         for record in consumer:
             count -= bool(record.value)
             if not count:
+                return
+
+    async def read_batches(self, batches: Any, count: int) -> None:
+        for batch in batches:
+            count -= sum([bool(record.value) for record in batch])
+            if count <= 0:
                 return
 
     async def read_list(self, consumer: Any) -> int:
@@ -270,6 +282,22 @@ async def read_singly(library: Client, job: Job) -> Figures:
     async with _reading(library) as consumer:
         with Meter([os.getpid()]) as meter:
             await library.read_singly(consumer, job.records)
+    return _rate(meter, job)
+
+
+async def read_until_end(library: Client, job: Job) -> Figures:
+    """Read with `until_end`, which only minikafka has."""
+    async with _reading(library) as consumer:
+        with Meter([os.getpid()]) as meter:
+            await library.read_singly(consumer.until_end(), job.records)
+    return _rate(meter, job)
+
+
+async def read_batches(library: Client, job: Job) -> Figures:
+    """Read with `batches`, which only minikafka has."""
+    async with _reading(library) as consumer:
+        with Meter([os.getpid()]) as meter:
+            await library.read_batches(consumer.batches(), job.records)
     return _rate(meter, job)
 
 

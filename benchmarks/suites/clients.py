@@ -12,6 +12,11 @@ from ..suite import Case, Effort, Rounds, Suite
 from ..targets import CLIENTS
 
 BATCH_BYTES: Final = 60_000
+OWN_LOOPS: Final = {
+    "`until_end`, 100 B": clients.read_until_end,
+    "`batches`, 100 B": clients.read_batches,
+}
+"""The cases that the other libraries have no methods for."""
 
 
 def _fresh_topic(
@@ -49,13 +54,17 @@ SUITE: Final = Suite(
     "clients",
     CLIENTS,
     [
-        Case(name, measure, warm_up_s=None)
+        Case(name, measure, warm_up_s=None, without=CLIENTS[2:] if name in OWN_LOOPS else ())
         for name, measure in {
             "`send`, 100 B": partial(_fresh_topic, clients.send, 50_000, 100),
             "send one record and wait": partial(
                 _fresh_topic, clients.send_and_wait, 2_000, 100, linger_ms=0
             ),
             "`async for`, 100 B": partial(_full_topic, clients.read_singly, 100_000, 100, 6),
+            **{
+                name: partial(_full_topic, work, 100_000, 100, 6)
+                for name, work in OWN_LOOPS.items()
+            },
             "`getmany`, 100 B": partial(_full_topic, clients.read_lists, 100_000, 100, 6),
             "slow consumer, 100 partitions": partial(
                 _full_topic, clients.read_slowly, 100, 1024, 100

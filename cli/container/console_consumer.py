@@ -14,7 +14,7 @@ from ...client.record import LOG_APPEND_TIME, ConsumerRecord
 from ...protocol.topic_partition import TopicPartition
 from .. import command
 from ..failure import DONE, INTERRUPTED
-from ..records.consume import Membership, Task, write_records
+from ..records.consume import Task, write_records
 
 PROPERTIES: Final = {
     "print.timestamp": "false",
@@ -113,4 +113,4 @@ async def _consume(options: Namespace) -> None:
     await command.check_advertised(options.bootstrap)
     async with await command.connect(consumer):
         with suppress(_Idle):
-            await write_records(consumer, task, Membership())
+            await write_records(consumer, task)

@@ -6,13 +6,17 @@ import functools
 import inspect
 import os
 import sys
+import threading
+import weakref
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from itertools import islice
-from typing import Any, Final, Generic, Self
+from itertools import chain, islice
+from typing import Any, Final, Generic, Self, TypeVar
 
 from ...protocol.topic_partition import TopicPartition
 from .. import consumer
 from ..consume.deserializing import RecordDeserializer
+from ..consume.ends import Ends
+from ..consume.readers import Call, Loop
 from ..consume.session import RebalanceListener, threaded_change
 from ..errors import ClientNotRunning, DeserializationError
 from ..lifecycle.threads import in_thread
@@ -21,14 +25,34 @@ from ..public_path import repr_in
 from ..record import ConsumerRecord, Key, Value
 from ..work.real_time import monotonic_s
 from .background_loop import background_loop
-from .lending import LendingConsumer, Offer
+from .lending import Batches, LendingConsumer, Offer
 from .turn import Turn
 from .wrappers import blocking, finishing, in_loop, same_options, starting
 
 FOR_EVER_MS: Final = 10**12
 _HAS_GIL: Final[bool] = getattr(sys, "_is_gil_enabled", lambda: True)()
 
-_Batches = dict[TopicPartition, list[ConsumerRecord]]
+T = TypeVar("T")
+
+
+class _Loops(Iterator[T]):
+    """An iterator that starts a `Loop` for each `for`; `step` returns None at the end."""
+
+    def __init__(self, step: Callable[[Loop], T | None]) -> None:
+        self._step = step
+        self._own = Loop(threading.current_thread())
+
+    def __iter__(self) -> Iterator[T]:
+        loop = Loop(threading.current_thread())
+        step = functools.partial(self._step, loop)
+        loop.iterator = weakref.ref(step)
+        # Not a generator, which would end at the first Ctrl-C or error.
+        return iter(step, None)
+
+    def __next__(self) -> T:
+        if (value := self._step(self._own)) is None:
+            raise StopIteration
+        return value
 
 
 class _ThreadedListener(RebalanceListener):
@@ -63,7 +87,7 @@ _put_back = in_loop(LendingConsumer.put_back)
 
 
 class Consumer(Generic[Key, Value]):
-    """Reads records; each record goes to one of the calling threads."""
+    """Reads records; with automatic commits, in one thread at a time."""
 
     __repr__ = repr_in("minikafka.sync")
 
@@ -97,14 +121,48 @@ class Consumer(Generic[Key, Value]):
 
     def __iter__(self) -> Iterator[ConsumerRecord[Key, Value]]:
         """Yield records without end, as `for record in consumer`."""
-        # Not a generator, which would end at the first Ctrl-C or error.
-        return iter(functools.partial(self.getone, FOR_EVER_MS), None)
+        step = functools.partial(self._next_record, FOR_EVER_MS, None)
+        if self._asyncio_client.has_sole_reader:
+            return iter(_Loops(step))
+        return iter(functools.partial(step, None), None)  # All threads take from the same offer.
+
+    def until_end(self) -> Iterator[ConsumerRecord[Key, Value]]:
+        """Yield the records up to the ends that the partitions have when this loop gets them.
+
+        The end of the loop confirms the last record, and `close` commits it. Raises OpenTransaction
+        or KafkaTimeout if it cannot reach the ends.
+        """
+        return _Loops(functools.partial(self._next_record, FOR_EVER_MS, Ends()))
+
+    def batches(
+        self, size: int = 100, timeout_ms: int = 1000, *, until_end: bool = False
+    ) -> Iterator[list[ConsumerRecord[Key, Value]]]:
+        """Yield lists of `size` records, or of those that arrive within `timeout_ms` of the first.
+
+        A list is never empty, and is processed when the program asks for the next. With
+        `until_end`, the loop ends as that of `until_end()` does.
+        """
+        consumer.check_batch_options(size, timeout_ms)
+        ends = Ends() if until_end else None
+        return _Loops(functools.partial(self._next_batch, size, timeout_ms, ends))
 
     def getone(self, timeout_ms: int | None = None) -> ConsumerRecord[Key, Value]:
         """Return the next record; raises KafkaTimeout after `default_api_timeout_ms` by default."""
+        self._asyncio_client.note_read(sys.exception())
+        # Only a call with ends returns None.
+        return self._next_record(timeout_ms, None, None)  # pyright: ignore[reportReturnType]
+
+    def _next_record(
+        self, timeout_ms: int | None, ends: Ends | None, loop: Loop | None
+    ) -> ConsumerRecord | None:
         offer = self._asyncio_client.offer
         try:
-            if offer is None or monotonic_s() >= offer.until_s or os.getpid() != offer.process_id:
+            if (
+                offer is None
+                or offer.loop is not loop
+                or monotonic_s() >= offer.until_s
+                or os.getpid() != offer.process_id
+            ):
                 record = None
             elif self._deserialize is None:
                 record = self._take(offer)
@@ -115,7 +173,34 @@ class Consumer(Generic[Key, Value]):
             with contextlib.suppress(ClientNotRunning, RuntimeError):  # from `check_caller`
                 self._background.run(self._asyncio_client.note_interrupted_read())
             raise
-        return self._getone_of_new_offer(timeout_ms) if record is None else record
+        return self._record_of_new_offer(timeout_ms, ends, loop) if record is None else record
+
+    def _next_batch(
+        self, size: int, timeout_ms: int, ends: Ends | None, loop: Loop
+    ) -> list[ConsumerRecord] | None:
+        wrapped = self._asyncio_client
+        found = wrapped.offer
+        if not (found and found.loop is loop and found.is_valid):
+            found = None
+        while True:
+            if found is None:
+                lend = wrapped.lend_batches(_call(loop, ends), size, timeout_ms)
+                found = self._background.run(lend, wrapped.put_back)
+            try:
+                if isinstance(found, Offer):
+                    name = found.loan.name
+                    for taken in found.records if _HAS_GIL else self._take_in_loop(found):
+                        found = {name: taken}  # before any call, at which Ctrl-C could lose them
+                        break
+                    else:
+                        found = None
+                        continue
+                return [*chain.from_iterable(self._deserialized(found).values())] or None
+            except DeserializationError:
+                raise
+            except BaseException:
+                _put_back(self, found or {})
+                raise
 
     def getmany(
         self, timeout_ms: int = 0, max_records: int | None = None
@@ -126,12 +211,12 @@ class Consumer(Generic[Key, Value]):
         arrive.
         """
         wrapped = self._asyncio_client
-        batches = self._background.run(wrapped.getmany(timeout_ms, max_records), wrapped.put_back)
-        if not batches or self._deserialize is None:
+        getmany = wrapped.getmany_for(_call(), timeout_ms, max_records)
+        batches = self._background.run(getmany, wrapped.put_back)
+        if self._deserialize is None:
             return batches
         try:
-            deserialize_all = functools.partial(self._deserialize_all, self._deserialize)
-            return self._turn.run(deserialize_all, batches)
+            return self._deserialized(batches)
         except DeserializationError:
             raise
         except BaseException:
@@ -176,13 +261,16 @@ class Consumer(Generic[Key, Value]):
     offsets_for_times = blocking(consumer.Consumer.offsets_for_times)
     partitions_for_topic = blocking(consumer.Consumer.partitions_for_topic)
 
-    def _getone_of_new_offer(self, timeout_ms: int | None) -> ConsumerRecord:
+    def _record_of_new_offer(
+        self, timeout_ms: int | None, ends: Ends | None, loop: Loop | None
+    ) -> ConsumerRecord | None:
         wrapped, began_s = self._asyncio_client, monotonic_s()
         timeout_ms = wrapped.timeout_ms if timeout_ms is None else timeout_ms
         while True:  # Another thread may take the records, or the loop may withdraw them.
-            self._background.run(wrapped.lend(timeout_ms, int((monotonic_s() - began_s) * 1000)))
-            record = wrapped.offer and self._turn.run(self._take, wrapped.offer)
-            if record is not None:
+            waited_ms = int((monotonic_s() - began_s) * 1000)
+            offer = self._background.run(wrapped.lend(_call(loop, ends), timeout_ms, waited_ms))
+            record = offer and self._turn.run(self._take, offer)
+            if record is not None or offer is None:
                 return record
 
     def _take(self, offer: Offer) -> ConsumerRecord | None:
@@ -208,18 +296,25 @@ class Consumer(Generic[Key, Value]):
             self._untaken = raw, record
         return None
 
-    def _take_in_loop(self, offer: Offer) -> list[ConsumerRecord]:
-        async def take() -> list[ConsumerRecord]:
+    def _take_in_loop(self, offer: Offer) -> list[Any]:
+        async def take() -> list[Any]:
             return list(islice(offer.records, 1))
 
-        def undo(records: list[ConsumerRecord]) -> None:
-            self._asyncio_client.put_back({TopicPartition(*each[:2]): [each] for each in records})
+        def undo(taken: list[Any]) -> None:
+            for each in taken:
+                records: list[Any] = [each] if isinstance(each, ConsumerRecord) else each
+                self._asyncio_client.put_back({offer.loan.name: records})
 
         return self._background.run(take(), undo)
 
-    def _deserialize_all(self, deserialize: RecordDeserializer, batches: _Batches) -> _Batches:
+    def _deserialized(self, batches: Batches) -> Batches:
+        if not batches or self._deserialize is None:
+            return batches
+        return self._turn.run(functools.partial(self._deserialize_all, self._deserialize), batches)
+
+    def _deserialize_all(self, deserialize: RecordDeserializer, batches: Batches) -> Batches:
         """Return the records up to the first error in each partition; without any, raise it."""
-        done: _Batches = {}
+        done: Batches = {}
         errors: list[DeserializationError] = []
         known = self._untaken
         for name, raws in batches.items():
@@ -235,3 +330,7 @@ class Consumer(Generic[Key, Value]):
         if not done:
             raise errors[0]
         return done
+
+
+def _call(loop: Loop | None = None, ends: Ends | None = None) -> Call:
+    return Call(threading.current_thread(), sys.exception(), loop, ends)

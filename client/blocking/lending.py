@@ -11,19 +11,26 @@ The caller gets an `Offer`, an iterator over the loan. It deserializes a record 
 afterwards. It changes nothing but this iterator, so neither an error nor Ctrl-C can leave anything
 half done. The loop withdraws the offer whenever the consumer has something else to do first, such
 as a rebalance or an automatic commit.
+
+For `batches`, the offer yields whole batches, which the caller takes first and puts back after an
+error. The loop collects a batch that spans loans.
 """
 
 import os
 from collections.abc import Iterable, Sized
 from dataclasses import dataclass, replace
+from operator import length_hint
 from typing import Any, Final
 
 from ...protocol.topic_partition import TopicPartition
+from ..consume.readers import Call, Loop
 from ..consume.subscription import Loan, PartitionState
 from ..consumer import Consumer
 from ..errors import DeserializationError, KafkaError
 from ..record import ConsumerRecord
 from ..work.real_time import monotonic_s
+
+Batches = dict[TopicPartition, list[ConsumerRecord]]
 
 LOAN_RECORDS: Final = 2000
 """The most records in a loan; the loop does nothing else while it unpacks them."""
@@ -38,11 +45,19 @@ class Offer:
     """Records that any thread of a process may take, until a time of `monotonic_s`."""
 
     loan: Loan
-    records: Iterable[ConsumerRecord]
+    loop: Loop | None
+    """The `for` loop that may take the records; None for `getone`."""
+    records: Iterable[Any]
+    """Records, or tuples of them for `batches`."""
     is_open: Sized
     """Empty after the loop has withdrawn the offer."""
     until_s: float
     process_id: int
+
+    @property
+    def is_valid(self) -> bool:
+        """Whether the calling process may still take records."""
+        return monotonic_s() < self.until_s and os.getpid() == self.process_id
 
 
 class LendingConsumer(Consumer):
@@ -56,22 +71,35 @@ class LendingConsumer(Consumer):
         super().__init__(*args, **kwargs)
         self.deserialize = self._settings.fetcher.deserialize
         self.timeout_ms = self._settings.timeout_ms
+        self.has_sole_reader = self._sole_reader is not None
         fetcher = replace(self._settings.fetcher, deserialize=None)
         self._settings = replace(self._settings, fetcher=fetcher)
 
-    async def lend(self, timeout_ms: int, waited_ms: int) -> None:
-        """Set `offer` to one with records; waits and raises as `getone` does."""
+    async def lend(self, call: Call, timeout_ms: int, waited_ms: int) -> Offer | None:
+        """Return an offer with records, or None at the call's ends; raises as `getone` does."""
         deadline_ms = self._require_running().network.now_ms() + timeout_ms - waited_ms
-        while (state := await self._wait_for_records(deadline_ms)) is not None:
-            loan = state.decoding if isinstance(state.decoding, Loan) else self._new_loan(state)
-            if loan.next_record is None:
-                loan.end()
-                continue
-            self._returned = loan
-            records, is_open = self._subscription.offer(loan)
-            self.offer = Offer(loan, records, is_open, monotonic_s() + OFFER_S, os.getpid())
-            return
-        raise self._timed_out(timeout_ms)
+        if (loan := await self._next_loan(deadline_ms, call)) is not None:
+            return self._offer(loan, call)
+        if call.ends is None:
+            raise self._timed_out(timeout_ms)
+        return None
+
+    async def lend_batches(self, call: Call, size: int, timeout_ms: int) -> Offer | Batches:
+        """Return an offer with full batches, or else one batch, which is empty at the ends."""
+        if not self._require_running().collecting.locked():
+            if (loan := await self._next_loan(None, call, size)) is None:
+                return {}
+            if length_hint(loan.rest) >= size:
+                return self._offer(loan, call, size)
+        return await self._collect(call, size, timeout_ms)
+
+    async def getmany_for(self, call: Call, timeout_ms: int, max_records: int | None) -> Batches:
+        """`getmany` for a thread."""
+        return await self._getmany(call, timeout_ms, max_records)
+
+    def note_read(self, error: BaseException | None) -> None:
+        """Note the exception that a thread handles while it asks for a record; for any thread."""
+        self._error_at_read = error
 
     async def note_interrupted_read(self) -> None:
         """Note that the program has asked for a record, so it has processed the previous ones."""
@@ -95,22 +123,36 @@ class LendingConsumer(Consumer):
         if not has_records:
             self._returned = None
 
-    def put_back(self, batches: dict[TopicPartition, list[ConsumerRecord]]) -> None:
-        """Undo `getmany`."""
-        self._put_back(records[0] for records in batches.values())
+    def put_back(self, batches: Batches | Offer) -> None:
+        """Undo `getmany` or `lend_batches`."""
+        self._subscription.withdraw_offer()
+        taken = () if isinstance(batches, Offer) else batches.values()
+        self._put_back(records[0] for records in taken)
 
     async def close_after(self, error: BaseException | None) -> None:
         """Close; `error` is the exception that the calling thread handles."""
         await self._close(error)
 
-    async def _wait_for_records(self, deadline_ms: int | None) -> PartitionState | None:
-        # From here on, `close` regards all records that were handed out as processed.
-        self._subscription.withdraw_offer()
-        return await super()._wait_for_records(deadline_ms)
+    async def _next_loan(self, deadline_ms: int | None, call: Call, size: int = 0) -> Loan | None:
+        while (state := await self._wait_for_records(deadline_ms, call)) is not None:
+            loan = state.decoding
+            if not isinstance(loan, Loan):
+                loan = self._new_loan(state, size)
+            if loan.next_record is not None:
+                return loan
+            loan.end()
+        return None
 
-    def _new_loan(self, state: PartitionState) -> Loan:
+    def _offer(self, loan: Loan, call: Call, size: int | None = None) -> Offer:
+        self._returned = loan
+        records, is_open = self._subscription.offer(loan, size)
+        self.offer = Offer(loan, call.loop, records, is_open, monotonic_s() + OFFER_S, os.getpid())
+        return self.offer
+
+    def _new_loan(self, state: PartitionState, size: int) -> Loan:
         """Lend the rest of the open batch, and further batches to a program that reads fast."""
-        fetcher, wanted_count = self._require_running().fetcher, self._wanted_count(state)
+        fetcher = self._require_running().fetcher
+        wanted_count = max(self._wanted_count(state), size)
         start, failure = state.position or 0, None
         records: list[ConsumerRecord] = []
         try:

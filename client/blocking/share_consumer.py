@@ -1,9 +1,10 @@
 """The blocking share consumer; see `sync.py`."""
 
 import functools
+import sys
 import threading
 import weakref
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Coroutine, Iterable, Iterator, Mapping
 from itertools import chain
 from typing import Any, Generic, Self
 
@@ -37,19 +38,25 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
         """Return a weak reference that stands for the calling thread, and ends with it."""
         return weakref.ref(vars(self._thread).setdefault("token", lambda: None))
 
-    async def getone_for(self, caller: object, timeout_ms: int | None, loop: object) -> ShareRecord:
-        """`getone` for a thread."""
-        return await self._getone(caller, timeout_ms, loop)
+    def getone_for_thread(
+        self, timeout_ms: int | None, loop: object
+    ) -> Coroutine[Any, Any, ShareRecord]:
+        """`getone` for the calling thread."""
+        return self._getone(self.caller(), sys.exception(), timeout_ms, loop)
 
-    async def getmany_for(
-        self, caller: object, timeout_ms: int, max_records: int | None
-    ) -> dict[TopicPartition, list[ShareRecord]]:
-        """`getmany` for a thread."""
-        return await self._getmany(caller, timeout_ms, max_records)
+    def getmany_for_thread(
+        self, timeout_ms: int, max_records: int | None
+    ) -> Coroutine[Any, Any, _Batches]:
+        """`getmany` for the calling thread."""
+        return self._getmany(self.caller(), sys.exception(), timeout_ms, max_records)
 
-    async def commit_for(self, caller: object) -> dict[TopicPartition, KafkaError]:
-        """`commit` for a thread."""
-        return await self._commit(caller)
+    def commit_for_thread(self) -> Coroutine[Any, Any, dict[TopicPartition, KafkaError]]:
+        """`commit` for the calling thread."""
+        return self._commit(self.caller(), sys.exception())
+
+    async def close_after(self, error: BaseException | None) -> None:
+        """Close; `error` is the exception that the calling thread handles."""
+        await self._stop(has_failed=error is not None)
 
     def release(self, records: Iterable[ShareRecord]) -> None:
         """Undo a call whose records the program never got."""
@@ -66,7 +73,10 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
     def _has_ended(self, caller: Any) -> bool:
         return caller() is None
 
+    _may_have_failed = _has_ended
 
+
+_close_after = finishing(_AsyncioShareConsumer.close_after)
 _release = in_loop(_AsyncioShareConsumer.release)
 _acknowledge = in_loop(share_consumer.ShareConsumer.acknowledge)
 
@@ -92,7 +102,10 @@ class ShareConsumer(Generic[Key, Value]):
     start = starting(share_consumer.ShareConsumer.start)
     __enter__ = starting(share_consumer.ShareConsumer.__aenter__)
     __exit__ = finishing(share_consumer.ShareConsumer.__aexit__)
-    close = finishing(share_consumer.ShareConsumer.close)
+
+    def close(self) -> None:
+        """Send the acknowledgements, release all other records, leave the group and disconnect."""
+        _close_after(self, sys.exception())
 
     def __iter__(self) -> Iterator[ShareRecord[Key, Value]]:
         """Yield records without end; the one at which a loop is left is not accepted implicitly."""
@@ -111,7 +124,7 @@ class ShareConsumer(Generic[Key, Value]):
         arrive.
         """
         wrapped = self._asyncio_client
-        call = wrapped.getmany_for(wrapped.caller(), timeout_ms, max_records)
+        call = wrapped.getmany_for_thread(timeout_ms, max_records)
         batches = self._background.run(call, lambda raw: wrapped.release(chain(*raw.values())))
         if not batches or not wrapped.has_deserializers:
             return batches
@@ -132,7 +145,7 @@ class ShareConsumer(Generic[Key, Value]):
 
         Returns an error for each partition in which one has failed since the last commit.
         """
-        return self._background.run(self._asyncio_client.commit_for(self._asyncio_client.caller()))
+        return self._background.run(self._asyncio_client.commit_for_thread())
 
     @property
     def lock_timeout_ms(self) -> int | None:
@@ -146,7 +159,7 @@ class ShareConsumer(Generic[Key, Value]):
 
     def _getone(self, timeout_ms: int | None, loop: object) -> ShareRecord:
         wrapped = self._asyncio_client
-        call = wrapped.getone_for(wrapped.caller(), timeout_ms, loop)
+        call = wrapped.getone_for_thread(timeout_ms, loop)
         raw = self._background.run(call, lambda raw: wrapped.release([raw]))
         if not wrapped.has_deserializers:
             return raw

@@ -14,11 +14,10 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
 - Each call passes through another thread, which takes a tenth of a millisecond or more.
   `Producer.send` and `send_many` do not wait for that thread, unless the topic is new or the buffer
   is full, or with gevent.
-- `Consumer.getone`, `getmany` and `for` pass through that thread once for many records. Positions
-  and commits cover only the records that the program has been given.
-- All classes are thread-safe. A consumer hands each record to one thread only. If several threads
-  read from it, auto-commit also covers records that some of them are still processing. To lose
-  none after a crash, use a consumer for each thread.
+- A consumer's calls for records and its loops pass through that thread once for many records.
+  Positions and commits cover only the records that the program has been given.
+- All classes are thread-safe. With automatic commits, a `Consumer` has one reader at a time, which
+  may pass it to another thread. Without them, threads may share it, and each record goes to one.
 - Rebalance listeners and callbacks of futures run in threads of their own, and may call clients.
   So may a logging handler, also for the client's own warnings. `flush` and `close` wait for the
   callbacks; `result` does not. A callback that is added to a finished future runs at once, perhaps

@@ -9,6 +9,8 @@ first_assignment  remembers end offsets and seeks from before a member has parti
 unread            remembers new topics and partitions, in which "latest" starts earlier
 fetcher           fetches ahead from all brokers; resets the position after OFFSET_OUT_OF_RANGE
 truncation        detects that records which were read have disappeared (KIP-320)
+ends              where `until_end` stops, and whether it has got there
+readers           allows one task or thread at a time to read with automatic commits
 commits           commits offsets, on request or at intervals
 start_commits     commits where a new group starts, or warns that the program has not
 idle_members      warns of a consumer in this process that holds up its group

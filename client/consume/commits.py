@@ -88,11 +88,8 @@ class Commits:
 
     def positions(self) -> dict[TopicPartition, OffsetAndMetadata]:
         """Return the position of each assigned partition that has one."""
-        return {
-            state.name: OffsetAndMetadata(state.position, leader_epoch=state.position_epoch)
-            for state in self._subscription.partitions.values()
-            if state.position is not None
-        }
+        states = self._subscription.partitions.values()
+        return {each.name: position for each in states if (position := each.returned_position)}
 
     async def commit(self, offsets: CommittedOffsets, timeout_ms: int) -> None:
         """Commit these offsets.

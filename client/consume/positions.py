@@ -208,9 +208,9 @@ class Positions:
         A broker that is cut off still reports a deleted topic, which then seems to replace its
         successor. Without a group, no commit keeps the position until the next refresh.
         """
-        former, position = state.former_position, state.position
+        former, position = state.former_position, state.returned_position
         state.former_position = (
-            None if position is None else (state.topic_id, position, state.position_epoch)
+            None if position is None else (state.topic_id, position.offset, position.leader_epoch)
         )
         if former is None or former[0] != self._network.metadata.topic_id(state.name.topic):
             return False

@@ -125,9 +125,11 @@ class ConsumerSession:
         self.group: GroupSession | None = None
         self.is_ending = False
         """Whether the consumer is being closed."""
-        self._subscription = subscription
-        self._settings = settings
-        self._selection: TopicSelection | None = None
+        self.collecting = asyncio.Lock()
+        """Readers that share the consumer collect one batch at a time."""
+        self.subscription = subscription
+        self.settings = settings
+        self.selection: TopicSelection | None = None
         self._first_fresh_request = 0
         """The number of the first metadata request since the topics were selected."""
         group_id = settings.group.member.group_id
@@ -149,13 +151,13 @@ class ConsumerSession:
         if selection is not None:
             network.track(selection.topics)
             for name in selection.topics:
-                await network.topic(name, self._settings.timeout_ms)
+                await network.topic(name, self.settings.timeout_ms)
             if self.group is not None:
-                self._subscription.assign(())  # The group assigns them again after a restart.
+                self.subscription.assign(())  # The group assigns them again after a restart.
             self._select(selection, listener)
         else:
-            network.track(name.topic for name in self._subscription.partitions)
-        self._find_positions(self._subscription.partitions.values())
+            network.track(name.topic for name in self.subscription.partitions)
+        self._find_positions(self.subscription.partitions.values())
         # First, so that added partitions are noted before the group's leader assigns them.
         network.on_change.insert(0, self._update_topics)
         positions = self.fetcher.positions
@@ -166,7 +168,7 @@ class ConsumerSession:
             await positions.find()
         elif positions.starts_at_end:
             await positions.note_ends(selection)
-            if selection is None and (assigned := self._subscription.partitions):
+            if selection is None and (assigned := self.subscription.partitions):
                 positions.first_assignment.assign(assigned, network.now_ms())
         self.fetcher.start()
 
@@ -178,12 +180,12 @@ class ConsumerSession:
             self.network.request_refresh()
         self._select(selection, listener)
         if self.awaits_first_assignment and self.fetcher.positions.starts_at_end:
-            self.network.start_task(lambda: self.fetcher.positions.note_ends(self._selection))
+            self.network.start_task(lambda: self.fetcher.positions.note_ends(self.selection))
 
     @property
     def awaits_first_assignment(self) -> bool:
         """Whether the consumer has subscribed in a group, and has had no assignment yet."""
-        is_member = self.group is not None and self._selection is not None
+        is_member = self.group is not None and self.selection is not None
         return is_member and self.fetcher.positions.first_assignment.is_pending
 
     async def prepare_seek(self, time: int) -> None:
@@ -193,14 +195,14 @@ class ConsumerSession:
             positions.first_assignment.seek(time)
         notes_ends = self.awaits_first_assignment and time == LATEST
         # Without a group, the metadata of the topics assigns the partitions.
-        if self._selection is not None and (self.group is None or notes_ends):
+        if self.selection is not None and (self.group is None or notes_ends):
             with contextlib.suppress(KafkaError):
-                await positions.wait_for_topics(self._selection, UNKNOWN_TOPIC_GRACE_MS)
+                await positions.wait_for_topics(self.selection, UNKNOWN_TOPIC_GRACE_MS)
         if notes_ends:
-            await positions.note_ends(self._selection)
+            await positions.note_ends(self.selection)
 
     def _select(self, selection: TopicSelection, listener: RebalanceListener | None) -> None:
-        self._selection = selection
+        self.selection = selection
         if self.group is not None:
             self.group.listener = listener
         self.network.track(selection.topics)
@@ -211,8 +213,8 @@ class ConsumerSession:
         if self.group is None:
             # Drop the partitions that are no longer selected.
             selected = selection.partitions(self.network.metadata.topics)
-            read = self._subscription.partitions
-            self._subscription.assign([name for name in selected if name in read])
+            read = self.subscription.partitions
+            self.subscription.assign([name for name in selected if name in read])
         self._update_topics()
 
     def raise_refusal(self) -> None:
@@ -230,18 +232,18 @@ class ConsumerSession:
 
     def assign(self, names: Iterable[TopicPartition], busy: Container[TopicPartition]) -> None:
         """Read exactly these partitions; first auto-commit the previous ones, except `busy`."""
-        self._subscription.withdraw_offer()
+        self.subscription.withdraw_offer()
         if self.group is not None:
             self.group.begin_auto_commit(busy)
         self._read(names)
 
     def _read(self, names: Iterable[TopicPartition]) -> None:
-        self._selection = None
+        self.selection = None
         self.fetcher.positions.unsubscribe()
         names = list(names)
         self.network.metadata.watch(())
         self.network.track(name.topic for name in names)
-        self._find_positions(self._subscription.assign(names))
+        self._find_positions(self.subscription.assign(names))
 
     async def leave_group(self) -> None:
         """Leave the group and read nothing, until the next `select` or `assign`."""
@@ -253,8 +255,8 @@ class ConsumerSession:
 
     async def leave(self, *, commits: bool) -> None:
         """Leave the group, if there is one; with `commits`, auto-commit first."""
-        self._selection = None  # otherwise the next metadata update would join the group again
-        self._subscription.withdraw_offer()
+        self.selection = None  # otherwise the next metadata update would join the group again
+        self.subscription.withdraw_offer()
         if self.group is not None:
             await self.group.leave(commits=commits)
 
@@ -269,15 +271,15 @@ class ConsumerSession:
             self.group = GroupSession(
                 self.network,
                 self.coordinator,
-                self._subscription,
+                self.subscription,
                 self.fetcher,
-                self._settings.group,
-                self._settings.timeout_ms,
+                self.settings.group,
+                self.settings.timeout_ms,
             )
 
     def _update_topics(self) -> None:
         """Pass the selected topics to the group; without a group, read their new partitions."""
-        selection = self._selection
+        selection = self.selection
         if selection is None:
             return
         for name, error in self._topic_errors():
@@ -293,15 +295,15 @@ class ConsumerSession:
             self.group.subscribe(subscribed)
             return
         selected = selection.partitions(self.network.metadata.topics)
-        read = self._subscription.partitions
+        read = self.subscription.partitions
         if any(name not in read for name in selected):
             topics = {name.topic for name in read}
-            new = self._subscription.assign(dict.fromkeys([*read, *selected]))
+            new = self.subscription.assign(dict.fromkeys([*read, *selected]))
             self.fetcher.positions.begin(new, topics)
             self.fetcher.wake()
 
     def _note_new_partitions(self, topics: Sequence[str]) -> None:
-        network, settings, now_ms = self.network, self._settings, self.network.now_ms()
+        network, settings, now_ms = self.network, self.settings, self.network.now_ms()
         until_ms = math.inf
         if not settings.group.commits_starts:
             # Before a new partition is read, the leader has to notice it, and all have to poll.
@@ -317,7 +319,7 @@ class ConsumerSession:
     def _topic_errors(self) -> list[tuple[str, KafkaError]]:
         """Return the subscribed topics that cannot be read because the cluster reports an error."""
         metadata = self.network.metadata
-        names = () if self._selection is None else self._selection.topics
+        names = () if self.selection is None else self.selection.topics
         return [
             (name, KafkaError.of(code, f"topic {name!r}: {code.message}"))
             for name in names
@@ -562,16 +564,20 @@ class GroupSession:
         repeated = self._starts.may_be_set_back(names) if self._driver else []
         if is_automatic:
             # Where the position has moved on, a transaction may have committed a later offset.
-            repeated = [each for each in repeated if each.position == each.committed]
+            offsets = {name: each.offset for name, each in self.commits.positions().items()}
+            repeated = [each for each in repeated if offsets.get(each.name) == each.committed]
         with_positions = is_finished and is_automatic
         await self.commits.commit_quietly(self._timeout_ms, repeated, with_positions=with_positions)
+
+    def refuse_listener(self) -> None:
+        """Raise RuntimeError if the caller is the listener, which would wait for itself."""
+        if self._changing is not None and _is_called_by(self._changing):
+            raise RuntimeError("a rebalance listener must not fetch records")
 
     async def _wait_for_change(
         self, changing: "asyncio.Task[None]", deadline_ms: int | None
     ) -> bool:
         """Wait for the change and raise its exception; return False at the deadline."""
-        if _is_called_by(changing):
-            raise RuntimeError("a rebalance listener must not fetch records")
         timeout_s = None
         if deadline_ms is not None:
             timeout_s = max(deadline_ms - self._network.now_ms(), 0) / 1000

@@ -14,6 +14,9 @@ The consumer gets the records of a partition in ascending order of offset, and n
 seeks back. A seek, a pause or a new assignment raises `Subscription.epoch`: a task that is handing
 out a batch sees the change and stops.
 
+A batch loop *collects* records before it hands them out. They move the position, but commits use
+`returned_position`, which stays before them. A seek or a revocation drops them.
+
 A position belongs to a topic id. If the topic is deleted and created again, the partition starts
 again (see positions), and the offsets that the user got before stay those of the old topic.
 
@@ -32,7 +35,7 @@ from collections import deque
 from collections.abc import Container, Iterable, Iterator, Mapping, Sized
 from itertools import chain, islice, repeat
 from operator import length_hint
-from typing import Final
+from typing import Any, Final
 
 from ...protocol.api.fetch import AbortedTransaction
 from ...protocol.batch import BatchHeader
@@ -64,7 +67,7 @@ class Subscription:
         self._first_ids: dict[str, bytes] = {}
         self._returned_ids: dict[TopicPartition, bytes] = {}
         """The topic id of the last records that the user got, or else of the first position."""
-        self._offered: list[Iterator[ConsumerRecord]] = []
+        self._offered: list[Iterator[Any]] = []
         """The iterator of the loan on offer, repeated once for each record that may be taken."""
 
     def assign(self, names: Iterable[TopicPartition]) -> "list[PartitionState]":
@@ -72,7 +75,9 @@ class Subscription:
         wanted = dict.fromkeys(names)
         new = [PartitionState(name) for name in wanted if name not in self.partitions]
         for name in [name for name in self.partitions if name not in wanted]:
-            self.partitions.pop(name).forget()
+            state = self.partitions.pop(name)
+            state.forget()
+            state.take_collected()
         for state in new:
             state.is_paused = state.name in self._paused_revoked
         self._paused_revoked = set()
@@ -97,14 +102,16 @@ class Subscription:
         self.withdraw_offer()
         self.epoch += 1
 
-    def offer(self, loan: "Loan") -> tuple[Iterator[ConsumerRecord], Sized]:
+    def offer(self, loan: "Loan", size: int | None = None) -> tuple[Iterator[Any], Sized]:
         """Return an iterator over a loan for other threads, and a list that is not empty.
 
-        `withdraw_offer` ends the iterator, and empties the list.
+        The iterator yields records, or with `size` tuples of exactly that many. `withdraw_offer`
+        ends the iterator, and empties the list.
         """
         self.withdraw_offer()
-        loan.offered_at = loan.taken_count
-        self._offered = [loan.rest] * length_hint(loan.rest)
+        loan.offered_at, loan.step = loan.taken_count, size or 1
+        source = loan.rest if size is None else zip(*[loan.rest] * size, strict=False)
+        self._offered = [source] * (length_hint(loan.rest) // loan.step)
         # This runs no Python code, so a thread checks the offer and takes a record in one atomic
         # step. With a flag, it could pass the check, and take its record after the last commit.
         return map(next, self._offered), self._offered
@@ -119,6 +126,7 @@ class Subscription:
             raise ValueError(f"offset {offset} is negative: use seek_to_beginning or seek_to_end")
         state = self.state(name)
         state.set_position(offset, epoch)
+        state.take_collected()
         state.has_moving_start = False  # A program that seeks may store its offsets elsewhere.
         self.interrupt()
 
@@ -143,6 +151,12 @@ class Subscription:
         for name, count in counts.items():
             self.state(name).limit = count
 
+    def end_at(self, ends: Mapping[TopicPartition, int]) -> None:
+        """Hand out no batches from these offsets on; all other partitions have no end."""
+        for name, state in self.partitions.items():
+            state.end_at(ends.get(name, sys.maxsize))
+        self.interrupt()
+
     def state(self, name: TopicPartition) -> "PartitionState":
         """Return the state of a partition; raises ValueError if it is not assigned."""
         state = self.partitions.get(name)
@@ -161,7 +175,8 @@ class Subscription:
     def note_records(self, state: "PartitionState") -> None:
         """Note that the user gets records of this partition."""
         self._returned_ids[state.name] = state.topic_id
-        state.was_read = True
+        if state.read_from is None:
+            state.read_from = state.position or 0
 
     def is_successor(self, state: "PartitionState") -> bool:
         """Return whether this consumer has read an earlier topic with the same name."""
@@ -190,9 +205,12 @@ class PartitionState:
         "batches",
         "buffered_bytes",
         "checked_epoch",
+        "collected",
+        "collected_from",
         "committed",
         "decode_offset",
         "decoding",
+        "end",
         "error",
         "fetch_offset",
         "former_position",
@@ -209,6 +227,7 @@ class PartitionState:
         "missing_offset",
         "name",
         "position_epoch",
+        "read_from",
         "reset_to",
         "rest_until_ms",
         "retry_at_ms",
@@ -216,7 +235,6 @@ class PartitionState:
         "start",
         "topic_id",
         "wants_committed",
-        "was_read",
     )
 
     def __init__(self, name: TopicPartition) -> None:
@@ -247,8 +265,13 @@ class PartitionState:
         """Whether the group had made no progress here when the partition was assigned."""
         self.has_moving_start = False
         """Whether auto_offset_reset chose the start, and would choose a later one next time."""
-        self.was_read = False
-        """Whether the user has got records since the partition was assigned."""
+        self.read_from: int | None = None
+        """The position before the first records that the user got since the assignment."""
+        self.collected: list[ConsumerRecord] = []
+        self.collected_from: OffsetAndMetadata | None = None
+        """The position before the collected records."""
+        self.end = sys.maxsize
+        """Batches from this offset on are not buffered; see `ends`."""
         self.start: OffsetAndMetadata | None = None
         """The commit at which reading has started; None if the position was set otherwise since."""
         self.batches: deque[tuple[bytes, BatchHeader, bool]] = deque()
@@ -283,6 +306,19 @@ class PartitionState:
         """Return the offset of the next record to hand out; None if it is unknown."""
         decoding = self.decoding
         return decoding.position if isinstance(decoding, Loan) else self.decode_offset
+
+    @property
+    def returned_position(self) -> OffsetAndMetadata | None:
+        """Return the position without the collected records, which the user has not got."""
+        position, before = self.position, self.collected_from
+        if before is not None and (position is None or position > before.offset):
+            return before
+        return None if position is None else OffsetAndMetadata(position, "", self.position_epoch)
+
+    @property
+    def was_read(self) -> bool:
+        """Return whether the user has got records since the partition was assigned."""
+        return self.read_from is not None
 
     @property
     def needs_commit(self) -> bool:
@@ -321,6 +357,32 @@ class PartitionState:
         self.buffered_bytes -= size_bytes
         return taken
 
+    def collect(self, count: int) -> None:
+        """Decode up to `count` more records of the open batches, for `take_collected`."""
+        if self.decoding is not None:
+            self.collected_from = self.returned_position
+            self.decoding.take(self.collected, count)
+
+    def take_collected(self) -> list[ConsumerRecord]:
+        """Remove the collected records, and return them."""
+        records, self.collected, self.collected_from = self.collected, [], None
+        return records
+
+    def put_back_collected(self) -> None:
+        """Read the collected records again."""
+        start = self.returned_position
+        if self.take_collected() and start is not None:
+            self.set_position(start.offset, start.leader_epoch, self.checked_epoch)
+
+    def end_at(self, end: int) -> None:
+        """Set `end`, and drop the batches that were fetched beyond it."""
+        self.end = end
+        while self.batches and self.batches[-1][1].base_offset >= end:
+            batch, header, _ = self.batches.pop()
+            self.buffered_bytes -= len(batch)
+            self.fetch_offset = max(header.base_offset, self.decode_offset or 0)
+            self.seeks += 1  # A response in flight would leave a gap.
+
     def set_position(
         self, offset: int, epoch: int = NO_EPOCH, checked_epoch: int | None = None
     ) -> None:
@@ -347,6 +409,7 @@ class PartitionState:
     def clear(self) -> None:
         """Drop the position, and all else that is known about the log."""
         self.forget()
+        self.take_collected()
         self.decode_offset = self.reset_to = self.committed = self.last_commit = None
         self.high_watermark = self.last_stable_offset = None
         self.topic_id, self.fetch_offset = ZERO_UUID, -1
@@ -494,11 +557,14 @@ class Loan:
         error: KafkaError | None,
     ) -> None:
         """`start` is the position before the records, and `error` that of the one after them."""
+        self.name = state.name
         self.decoder = state.decoding
         """Continues after the loan; None if the loan ends where a batch ends."""
         self.rest = iter(records)
         self.offered_at = 0
         """The number of records that had been taken before the last offer."""
+        self.step = 1
+        """How many records of the last offer are taken at a time."""
         self._state = state
         self._start = start
         self._records = records
@@ -517,9 +583,9 @@ class Loan:
 
     @property
     def last_taken(self) -> ConsumerRecord | None:
-        """Return the last record that was taken from the last offer, if there is one."""
+        """Return the first of the records that were taken last from the last offer, if any."""
         count = self.taken_count
-        return self._records[count - 1] if count > self.offered_at else None
+        return self._records[max(count - self.step, 0)] if count > self.offered_at else None
 
     @property
     def position(self) -> int:

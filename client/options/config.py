@@ -448,7 +448,7 @@ PYTHON_NAMES: Final = {
 }
 """Keywords of kafka-python and aiokafka, and the names under which the tables above have them."""
 PYTHON_REMEDIES: Final = {
-    "consumer_timeout_ms": "call getmany(timeout_ms=...), and stop when it returns no records",
+    "consumer_timeout_ms": "loop over until_end(), which stops at the end of the partitions",
     "loop": "remove it: a client uses the event loop in which it is started",
 }
 """Hints for those of their keywords that Java does not have."""

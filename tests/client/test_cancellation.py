@@ -14,8 +14,8 @@ import asyncio
 import contextlib
 import inspect
 import itertools
-from collections.abc import Awaitable, Callable
-from typing import Any
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Any, get_origin
 
 import pytest
 
@@ -222,7 +222,24 @@ async def iterate(consumer: Consumer) -> list[Any]:
         return [await anext(records)]
 
 
-@scenes(Consumer, {"getone": get_one, "getmany": get_many, "__aiter__": iterate})
+async def to_end(consumer: Consumer) -> list[Any]:
+    return [await anext(consumer.until_end())]
+
+
+async def get_batch(consumer: Consumer) -> list[Any]:
+    return await anext(consumer.batches(COUNT + 1, timeout_ms=1))
+
+
+@scenes(
+    Consumer,
+    {
+        "__aiter__": iterate,
+        "until_end": to_end,
+        "batches": get_batch,
+        "getone": get_one,
+        "getmany": get_many,
+    },
+)
 async def read(cut: Interruption, call: Any) -> None:
     async with member(cut) as consumer:
         offsets = [record.offset for record in await cut.run(call(consumer)) or ()]
@@ -413,7 +430,12 @@ def address(tmp_path_factory):
 def test_every_public_coroutine_has_a_scene():
     def waits(method: Any) -> bool:
         method = inspect.unwrap(method)
-        return inspect.iscoroutinefunction(method) or inspect.isasyncgenfunction(method)
+        result = getattr(method, "__annotations__", {}).get("return")
+        return (
+            inspect.iscoroutinefunction(method)
+            or inspect.isasyncgenfunction(method)
+            or get_origin(result) is AsyncIterator
+        )
 
     assert set(SCENES) == {
         f"{kind.__name__}.{name}"

@@ -7,7 +7,6 @@ import asyncio
 import contextlib
 import itertools
 import sys
-import uuid
 from collections import Counter
 from random import Random
 from types import SimpleNamespace
@@ -18,7 +17,6 @@ from minikafka import (
     ConfigChange,
     ConfigResource,
     Consumer,
-    NewTopic,
     RebalanceListener,
     ShareConsumer,
     TopicPartition,
@@ -29,44 +27,15 @@ from minikafka.transport.connector import Connector
 from minikafka.ui.flow.member import Member
 
 from ..support.waiting import DEADLINE_MS, block_until, until
+from .orders import WARNING, Orders
+from .orders import orders as orders
+from .orders import servers as servers
 
 pytestmark = pytest.mark.slow
 
-WARNING = "call commit() after processing, and never in `finally`"
 READS = ["for", "getone", "getmany"]
-INTERRUPTED_ENDS = ["caught", "raised", "finally", "exit", "unsubscribe"]
-
-
-@pytest.fixture
-def servers(shared_broker) -> str:
-    return shared_broker.bootstrap_servers
-
-
-class Orders:
-    """A new topic with numbered records, and a group of the same name."""
-
-    def __init__(self, servers: str, admin: sync.AdminClient) -> None:
-        self.servers, self.admin, self.name = servers, admin, uuid.uuid4().hex
-        self.options = {"bootstrap_servers": servers, "group_id": self.name}
-        self.options |= {"fetch_max_wait_ms": 10, "default_api_timeout_ms": DEADLINE_MS}
-        self.count = 0
-        admin.create_topics([NewTopic(self.name, 2)])
-
-    def write(self, count: int, partitions: int = 2) -> None:
-        with sync.Producer(bootstrap_servers=self.servers, batch_size_bytes=150) as producer:
-            for number in range(self.count, self.count + count):
-                producer.send(self.name, b"%d" % number, partition=number % partitions)
-        self.count += count
-
-    def committed(self) -> dict[int, int]:
-        offsets = self.admin.list_group_offsets(self.name)
-        return {name.partition: each.offset for name, each in offsets.items() if each.offset}
-
-
-@pytest.fixture
-def orders(servers):
-    with sync.AdminClient(bootstrap_servers=servers) as admin:
-        yield Orders(servers, admin)
+OWN_LOOPS = ["until_end", "batches"]
+INTERRUPTED_ENDS = ["caught", "raised", "finally", "commit in finally", "exit", "unsubscribe"]
 
 
 class Run:
@@ -91,14 +60,11 @@ class Run:
         closing = contextlib.closing(consumer.start()) if self.end in ("finally", "exit") else None
         with contextlib.suppress(ConnectionError, SystemExit), closing or consumer:
             with self.inside:
-                records = iter(consumer)
-                while self.left > 0:
-                    if self.read == "getmany":
-                        limit = self.left if self.end == "commit" else 7
-                        self.process(itertools.chain(*consumer.getmany(100, limit).values()))
-                    else:
-                        self.process([next(records) if self.read == "for" else consumer.getone()])
-                consumer.commit()
+                try:
+                    self._read_blocking(consumer)
+                finally:
+                    if self.end in ("commit", "commit in finally"):
+                        consumer.commit()
             if self.end == "unsubscribe" and hasattr(consumer, "unsubscribe"):
                 consumer.unsubscribe()
 
@@ -110,19 +76,42 @@ class Run:
                 else:
                     await stack.enter_async_context(consumer)
                 with self.inside:
-                    await self._read(consumer)
-                    await consumer.commit()
+                    try:
+                        await self._read(consumer)
+                    finally:
+                        if self.end in ("commit", "commit in finally"):
+                            await consumer.commit()
                 if self.end == "unsubscribe" and hasattr(consumer, "unsubscribe"):
                     await consumer.unsubscribe()
 
+    def _loop(self, consumer):
+        if self.read == "batches":
+            return consumer.batches(self.left if self.end == "commit" else 7, 20)
+        return consumer.until_end() if self.read == "until_end" else consumer
+
+    def _read_blocking(self, consumer) -> None:
+        records = iter(self._loop(consumer))
+        while self.left > 0:
+            if self.read == "getmany":
+                limit = self.left if self.end == "commit" else 7
+                self.process(itertools.chain(*consumer.getmany(100, limit).values()))
+            elif self.read == "batches":
+                self.process(next(records))
+            else:
+                self.process([consumer.getone() if self.read == "getone" else next(records)])
+
     async def _read(self, consumer) -> None:
-        records = aiter(consumer)
+        records = aiter(self._loop(consumer))
         while self.left > 0:
             if self.read == "getmany":
                 limit = self.left if self.end == "commit" else 7
                 self.process(itertools.chain(*(await consumer.getmany(100, limit)).values()))
+            elif self.read == "batches":
+                self.process(await anext(records))
             else:
-                self.process([await (anext(records) if self.read == "for" else consumer.getone())])
+                self.process(
+                    [await (consumer.getone() if self.read == "getone" else anext(records))]
+                )
 
 
 @pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.long) for n in (1, 2))])
@@ -142,7 +131,7 @@ def test_no_end_of_a_program_skips_a_record(orders, kind, is_blocking, ends, see
         else:
             asyncio.run(program.in_asyncio(kind(orders.name, **orders.options)))
 
-    ways = list(itertools.product(READS, ends))
+    ways = list(itertools.product(READS + OWN_LOOPS if kind is Consumer else READS, ends))
     random.shuffle(ways)
     for read, end in ways:
         length = random.randint(1, 12)

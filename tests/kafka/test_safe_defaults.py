@@ -3,7 +3,7 @@
 import pytest
 
 from minikafka import sync
-from minikafka.client import finite_consumer
+from minikafka.client.consume import ends as end_rules
 
 from ..client import test_safe_defaults as ours
 from ..support.commands import minikafka as minikafka
@@ -30,7 +30,7 @@ def test_no_end_of_a_program_skips_a_record(orders, kind, ends, caplog):
 
 
 def test_exit_at_end_names_an_open_transaction(orders, servers, minikafka, monkeypatch):
-    monkeypatch.setattr(finite_consumer, "TRANSACTION_WAIT_MS", 200)
+    monkeypatch.setattr(end_rules, "TRANSACTION_WAIT_MS", 200)
     orders.write(1)
     producer = sync.Producer(bootstrap_servers=servers, transactional_id=orders.name)
     with producer, producer.transaction():

@@ -71,7 +71,7 @@ def test_a_test_waits_for_the_records_of_a_program(monkeypatch):
             broker.produce("invoices", b"%d" % number)
         assert [each.value for each in waiting.result()][:2] == [b"0", b"1"]
         # The broker may be slow to send the records.
-        monkeypatch.setattr("minikafka.testing.topic_records.LAST_POLL_MS", 30_000)
+        monkeypatch.setattr("minikafka.testing.kafka.MIN_REQUEST_S", 30)
         monkeypatch.setattr(UNKNOWN_TOPIC_GRACE_MS, 0)
         with pytest.raises(TimeoutError, match="'invoices' has 3 records, not 4"):
             broker.wait_for_records("invoices", 4, timeout_s=0.1)
@@ -84,13 +84,13 @@ def test_a_test_does_not_wait_for_ever_for_records_that_the_broker_refuses_to_se
         broker.produce("invoices", b"1")
         with (
             broker.faults.error("Fetch", "NOT_LEADER_OR_FOLLOWER"),
-            pytest.raises(TimeoutError, match=r"invoices .*NOT_LEADER_OR_FOLLOWER"),
+            pytest.raises(TimeoutError, match=r"invoices-0; .*NOT_LEADER_OR_FOLLOWER"),
         ):
             broker.wait_for_records("invoices", timeout_s=0.1)
 
 
 def test_records_leaves_out_aborted_transactions_and_names_an_open_one(monkeypatch):
-    monkeypatch.setattr("minikafka.client.finite_consumer.TRANSACTION_WAIT_MS", 200)
+    monkeypatch.setattr("minikafka.client.consume.ends.TRANSACTION_WAIT_MS", 200)
     with (
         Broker() as broker,
         Producer(bootstrap_servers=broker.bootstrap_servers, transactional_id="app") as producer,

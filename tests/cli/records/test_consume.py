@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import sys
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -9,7 +10,7 @@ from typing import Any
 import pytest
 
 from minikafka import ConsumerRecord, TopicPartition
-from minikafka.cli.records.consume import Membership, Task, write_records
+from minikafka.cli.records.consume import Task, write_records
 from minikafka.cli.records.record_format import parse_format
 
 from ...support.waiting import DEADLINE_S
@@ -29,7 +30,7 @@ class Source:
         return {PARTITION: [_record(PARTITION)] * RECORDS}
 
     async def commit(self) -> None:
-        self.has_committed = True
+        self.has_committed = sys.exception() is None  # Otherwise it postpones records.
 
 
 def _record(partition: TopicPartition) -> ConsumerRecord:
@@ -54,7 +55,7 @@ async def _write_to_pipe(
     reading = asyncio.get_running_loop().run_in_executor(None, read, reader)
     with open(writer, "w") as stdout:
         monkeypatch.setattr("sys.stdout", stdout)
-        await write_records(source, _task(), Membership())
+        await write_records(source, _task())
     return await reading
 
 
@@ -93,65 +94,17 @@ async def test_ctrl_c_does_not_commit_records_that_the_pipe_did_not_take(
     assert not source.has_committed
 
 
-async def test_ctrl_c_commits_while_end_offsets_are_requested() -> None:
+async def test_ctrl_c_commits_while_the_command_waits_for_the_end() -> None:
     class Interrupted(Source):
-        async def getmany(self, *limits: int) -> dict[TopicPartition, list[ConsumerRecord]]:
-            membership.on_partitions_assigned({PARTITION})
-            return await super().getmany(*limits)
+        has_returned = False
 
-        def assignment(self) -> set[TopicPartition]:
-            return {PARTITION}
+        async def getmany_before(self, *_limits: Any) -> dict[TopicPartition, list[ConsumerRecord]]:
+            if self.has_returned:
+                raise asyncio.CancelledError
+            self.has_returned = True
+            return await self.getmany()
 
-        async def log_offsets(self, _names: list[TopicPartition]) -> None:
-            raise asyncio.CancelledError
-
-    source, membership = Interrupted(), Membership()
+    source = Interrupted()
     with pytest.raises(asyncio.CancelledError):
-        await write_records(source, _task(exit_at_end=True, max_records=None), membership)
+        await write_records(source, _task(exit_at_end=True, max_records=None))
     assert source.has_committed
-
-
-class Rebalancing(Source):
-    """A consumer with another assignment after each poll; every partition contains one record."""
-
-    def __init__(self, *assignments: set[TopicPartition]) -> None:
-        self.assignments = list(assignments)
-        self.membership = Membership()
-        self.membership.on_partitions_assigned(assignments[0])
-
-    async def getmany(self, *_limits: int) -> dict[TopicPartition, list[ConsumerRecord]]:
-        if gives_up := self.assignments.pop(0):
-            self.membership.on_partitions_revoked(gives_up)
-        if self.assignment():
-            self.membership.on_partitions_assigned(self.assignment())
-        return {name: [_record(name)] for name in self.assignment()}
-
-    def assignment(self) -> set[TopicPartition]:
-        return self.assignments[0]
-
-    async def end_offsets(self, names: list[TopicPartition]) -> dict[TopicPartition, int]:
-        return dict.fromkeys(names, 1)
-
-    log_offsets = end_offsets
-
-    async def wait_for_transactions(self, ends: dict[TopicPartition, int]) -> None:
-        assert not ends
-
-    async def position(self, _name: TopicPartition) -> int:
-        return int(len(self.assignments) == 1)
-
-
-async def test_exit_at_end_waits_for_the_end_of_a_rebalance(
-    capfd: pytest.CaptureFixture[str],
-) -> None:
-    source = Rebalancing({PARTITION}, set(), {PARTITION})
-    await write_records(source, _task(exit_at_end=True), source.membership)
-    assert capfd.readouterr().out.encode() == LINE
-
-
-async def test_exit_at_end_reads_a_partition_that_is_added_during_a_poll(
-    capfd: pytest.CaptureFixture[str],
-) -> None:
-    source = Rebalancing({PARTITION}, {PARTITION, TopicPartition("t", 1)})
-    await write_records(source, _task(exit_at_end=True, group=None), source.membership)
-    assert capfd.readouterr().out.encode() == 2 * LINE

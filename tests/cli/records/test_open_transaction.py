@@ -7,7 +7,8 @@ import pytest
 
 from minikafka import ConfigChange, ConfigResource, sync
 from minikafka.cli.container import kafka_commands
-from minikafka.client import finite_consumer
+from minikafka.cli.records import consume
+from minikafka.client.consume import ends
 from minikafka.tasks.formats.names import TASK_PREFIX
 
 from ...support.dead_letters import new_shop
@@ -21,7 +22,7 @@ def topic(request) -> str:
 
 @pytest.fixture(autouse=True)
 def short_wait(monkeypatch):
-    monkeypatch.setattr(finite_consumer, "TRANSACTION_WAIT_MS", 200)
+    monkeypatch.setattr(ends, "TRANSACTION_WAIT_MS", 200)
 
 
 @pytest.fixture
@@ -52,14 +53,15 @@ def test_exit_at_end_fails_and_names_the_transaction(on_broker, topic, producer)
 
 
 def test_exit_at_end_waits_for_the_transaction(on_broker, topic, producer, monkeypatch):
-    wait = finite_consumer.FiniteConsumer.wait_for_transactions
+    write = consume._write
 
-    async def commit_and_wait(self, ends):
-        if ends:
+    async def write_and_commit(task, records):
+        await write(task, records)
+        if records[-1].value == b"second":
             producer.commit_transaction()
-        await wait(self, ends, 30_000)
 
-    monkeypatch.setattr(finite_consumer.FiniteConsumer, "wait_for_transactions", commit_and_wait)
+    monkeypatch.setattr(consume, "_write", write_and_commit)
+    monkeypatch.setattr(ends, "TRANSACTION_WAIT_MS", 30_000)
     assert on_broker("consume", topic, "--exit-at-end")[:2] == (0, "first\nsecond\nopen\nlast\n")
 
 

@@ -39,7 +39,7 @@ class Interrupt(BaseException):
 
 def interrupt_a_read(_signal, frame) -> None:
     """Raise in the caller's part of a read, and with gevent also while the loop makes a loan."""
-    codes = {Consumer.getone.__code__, lending.LendingConsumer._new_loan.__code__}
+    codes = {Consumer._next_record.__code__, lending.LendingConsumer._new_loan.__code__}
     for each, _ in traceback.walk_stack(frame):
         if each.f_globals.get("__package__") == "gevent":
             return  # An exception inside gevent's locks can leave their timer running.

@@ -34,6 +34,7 @@ pytestmark = pytest.mark.slow
 
 COUNT = 60
 TAKEN = 3
+SHARED = {"enable_auto_commit": False}
 
 
 @pytest.fixture(autouse=True)
@@ -229,7 +230,7 @@ def test_threads_deserialize_each_record_once_and_one_at_a_time(shared_broker, n
         return int(data)
 
     with (
-        consumer_of(shared_broker, name, value_deserializer=deserialize) as consumer,
+        consumer_of(shared_broker, name, value_deserializer=deserialize, **SHARED) as consumer,
         ThreadPoolExecutor(4) as pool,
     ):
         values = pool.map(lambda _: consumer.getone().value, range(COUNT))
@@ -293,7 +294,7 @@ def test_ctrl_c_in_a_read_from_a_loan_commits_the_earlier_records(shared_broker,
 
 
 def test_threads_get_each_record_once(shared_broker, name):
-    with reading(shared_broker, name) as consumer, ThreadPoolExecutor(4) as pool:
+    with reading(shared_broker, name, **SHARED) as consumer, ThreadPoolExecutor(4) as pool:
         offsets = pool.map(lambda _: consumer.getone().offset, range(TAKEN, COUNT))
         assert sorted(offsets) == list(range(TAKEN, COUNT))
 

@@ -64,6 +64,10 @@ def blocking_consumers() -> None:
             each.commit(record)
         for records in each.getmany().values():
             assert_type(records[0].value, Order)
+        for record in each.until_end():
+            assert_type(record, ConsumerRecord[str, Order])
+        for batch in each.batches(size=10, until_end=True):
+            assert_type(batch, list[ConsumerRecord[str, Order]])
         print(each.getone().key + 1)  # wrong
     with sync.ShareConsumer("t", group_id="g", value_deserializer=read) as shared:
         for share in shared:
@@ -80,6 +84,11 @@ async def asyncio_consumers() -> None:
             assert_type(record.value.name, str)
         for records in (await consumer.getmany()).values():
             assert_type(records[0].value, Customer)
+        async for record in consumer.until_end():
+            assert_type(record.value, Customer)
+        async for batch in consumer.batches():
+            assert_type(batch[0].value, Customer)
+        await consumer.commit()
         print((await consumer.getone()).value.total)  # wrong
     async with ShareConsumer("t", group_id="g", value_deserializer=read) as shared:
         async for share in shared:

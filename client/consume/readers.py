@@ -1,0 +1,133 @@
+"""Who reads a consumer, and the rule that automatic commits allow one reader at a time.
+
+Asking for records confirms the earlier ones. If a second task or thread asked, it would confirm a
+record that the first one is still processing. So a call for records is refused
+
+- while another call waits for records, and
+- while a `for` loop of another task or thread has a record.
+
+Separate calls that follow each other may come from anywhere, as those of `asyncio.to_thread` do.
+They cannot be told from a program that passes its consumer on.
+"""
+
+import asyncio
+import threading
+import weakref
+from asyncio.tasks import sleep
+from collections.abc import AsyncIterator, Callable
+from contextvars import ContextVar
+from typing import Any, Final, NamedTuple, TypeVar
+
+from .ends import Ends
+
+T = TypeVar("T")
+Reader = asyncio.Task[Any] | threading.Thread
+
+CANCEL_STEPS: Final = 10
+"""The turns of the event loop that a cancelled reader gets to leave, before the next is refused."""
+
+_looping: Final[ContextVar["weakref.ref[Reader] | None"]] = ContextVar("looping", default=None)
+"""The task with an `async for`. The tasks that `wait_for` or `gather` start for it inherit this."""
+
+
+class Loop:
+    """One `for` or `async for` over a consumer."""
+
+    def __init__(self, starter: Reader) -> None:
+        self.starter = starter
+        self.iterator: Callable[[], object] = lambda: None
+        """A weak reference. Python reports no `break`, but it drops the iterator."""
+
+
+class Call(NamedTuple):
+    """A call for records; `error` is the exception that its reader is handling."""
+
+    reader: Reader
+    error: BaseException | None
+    loop: Loop | None = None
+    ends: Ends | None = None
+
+
+class SoleReader:
+    """Admits the calls of one reader at a time."""
+
+    def __init__(self) -> None:
+        self.waiting: asyncio.Task[Any] | None = None
+        """The task that waits for records."""
+        self._loop: Loop | None = None
+
+    async def admit(self, call: Call, has_records: bool) -> None:
+        """Raise RuntimeError beside another reader; `has_records` if some are unconfirmed."""
+        for _ in range(CANCEL_STEPS):
+            rival = self.waiting or (self._other_looper(call) if has_records else None)
+            if rival is None:
+                is_own = call.loop is not None and call.loop.starter is call.reader
+                self._loop = call.loop if is_own else None
+                return
+            if isinstance(rival, threading.Thread) or not rival.cancelling():
+                break
+            await sleep(0)
+        raise RuntimeError(
+            "another task or thread is reading from this consumer, and automatic commits would "
+            "cover the records that it has not finished: use a Worker to process records "
+            "concurrently, or a consumer for each reader"
+        )
+
+    def _other_looper(self, call: Call) -> Reader | None:
+        loop = self._loop
+        if loop is None or loop is call.loop or loop.iterator() is None or has_ended(loop.starter):
+            return None
+        if call.loop is not None:
+            reader = call.loop.starter
+        else:
+            reader = inherited() if (inherited := _looping.get()) else None
+        return None if loop.starter in (reader, call.reader) else loop.starter
+
+
+class Restartable(AsyncIterator[T]):
+    """An iterator that goes on after an exception, where a generator would seem to have ended."""
+
+    def __init__(self, start: Callable[[], AsyncIterator[T]]) -> None:
+        self._start = start
+        self._current: AsyncIterator[T] | None = None
+
+    def __aiter__(self) -> AsyncIterator[T]:
+        return self._start()  # The generator itself, which is faster than `__anext__`.
+
+    async def __anext__(self) -> T:
+        current, self._current = self._current or self._start(), None
+        value = await anext(current)
+        self._current = current
+        return value
+
+
+def start_loop(generate: Callable[[Loop], AsyncIterator[T]]) -> AsyncIterator[T]:
+    """Return the generator of a new loop of the calling task."""
+    loop = Loop(current_reader())
+    _looping.set(weakref.ref(loop.starter))
+    iterator = generate(loop)
+    loop.iterator = weakref.ref(iterator)
+    return iterator
+
+
+def current_reader() -> Reader:
+    """Return the calling task, or the calling thread if that has no event loop."""
+    try:
+        return asyncio.current_task() or threading.current_thread()
+    except RuntimeError:
+        return threading.current_thread()
+
+
+def has_ended(reader: Reader) -> bool:
+    """Return whether a task or thread has ended."""
+    if isinstance(reader, threading.Thread):
+        return reader not in threading.enumerate()
+    return reader.done()
+
+
+def may_have_failed(reader: Reader) -> bool:
+    """Return whether an exception has ended a task, or a thread has ended, which does not tell."""
+    if isinstance(reader, threading.Thread):
+        return has_ended(reader)
+    # `exception()` would keep asyncio from logging an error that the program never retrieves.
+    return reader.done() and (reader.cancelled() or bool(reader.get_stack(limit=1)))
