@@ -14,7 +14,7 @@ from asyncio.tasks import sleep
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import Final
+from typing import Any, Final
 from weakref import WeakSet
 
 from ...protocol.errors import KafkaError
@@ -24,6 +24,9 @@ from .channel import NetworkSettings
 
 SILENT_S: Final = 6.0
 """A healthy leader may wait about this long for a follower that has vanished."""
+COSTLY_SILENT_S: Final = 8.0
+"""The same for a request that fails with its connection. It leaves more time to a busy leader, and
+still replaces a dead connection within ten seconds."""
 LAST_WAIT_S: Final = 1.0
 """A broker that continues after a pause may answer the new connection first."""
 
@@ -34,6 +37,7 @@ class SilentConnections:
     def __init__(self, settings: NetworkSettings, start: Callable[[TaskFunction], object]) -> None:
         self._settings, self._start = settings, start
         self._kept = WeakSet[Connection]()
+        self._costly: dict[asyncio.Future[Any], Connection] = {}
         self._checking: set[Connection] = set()
         self._replaced: set[str] = set()
         """Each HOST:PORT that has been late ever since a connection to it was replaced."""
@@ -41,6 +45,11 @@ class SilentConnections:
     def keep(self, connection: Connection) -> None:
         """Never replace this connection: its requests are unsafe to repeat, or take long."""
         self._kept.add(connection)
+
+    def wait_longer(self, connection: Connection, answer: "asyncio.Future[Any]") -> None:
+        """Bear COSTLY_SILENT_S of silence while this request waits: it cannot be sent again."""
+        self._costly[answer] = connection
+        answer.add_done_callback(self._costly.pop)
 
     def note_punctual(self, address: str) -> None:
         """Note that the broker at HOST:PORT has not been late recently."""
@@ -50,7 +59,7 @@ class SilentConnections:
         """Note that the request from this time is late; check its connection if that is silent."""
         if connection in self._kept or connection in self._checking:
             return
-        if connection.address not in self._replaced and _is_silent(connection, sent_s):
+        if connection.address not in self._replaced and self._is_silent(connection, sent_s):
             self._checking.add(connection)
             self._start(partial(self._check, connection, sent_s))
 
@@ -65,12 +74,13 @@ class SilentConnections:
             )
             probe.close()
             await sleep(LAST_WAIT_S)
-            if _is_silent(connection, sent_s):
+            if self._is_silent(connection, sent_s):
                 self._replaced.add(connection.address)
                 connection.abort("it does not respond, although a new connection does")
         self._checking.discard(connection)
 
-
-def _is_silent(connection: Connection, sent_s: float) -> bool:
-    since_s = max(sent_s, connection.heard_s, connection.throttled_until_s)
-    return connection.waiting_count > 0 and asyncio.get_running_loop().time() >= since_s + SILENT_S
+    def _is_silent(self, connection: Connection, sent_s: float) -> bool:
+        limit_s = COSTLY_SILENT_S if connection in self._costly.values() else SILENT_S
+        since_s = max(sent_s, connection.heard_s, connection.throttled_until_s)
+        now_s = asyncio.get_running_loop().time()
+        return connection.waiting_count > 0 and now_s >= since_s + limit_s

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from minikafka import AdminClient, Consumer, NewTopic, Producer
+from minikafka import AdminClient, Consumer, NewTopic, Producer, ShareConsumer
 from minikafka.transport.connection import Connection
 
 from .cluster import CLIENT_HOST, NetworkWorld, played
@@ -77,6 +77,41 @@ def test_slow_writes_are_repeated_only_once_and_only_if_that_is_safe(is_idempote
 
     assert NetworkWorld().play(story) == []
     assert len(replaced) == is_idempotent
+
+
+async def accepting_member(options):
+    """Return a started member of a share group that holds a record, which `commit` accepts."""
+    async with Producer(**options) as producer, AdminClient(**options) as admin:
+        await producer.send_and_wait("orders", b"pears")
+        await admin.alter_share_group_offsets("packers", {("orders", 0): 0})
+    member = await ShareConsumer("orders", **options, group_id="packers").start()
+    await member.getone()
+    return member
+
+
+def test_an_acknowledgement_outlasts_the_wait_for_a_follower(replaced):
+    async def story(world):
+        options, _ = await create_orders(world)
+        member = await accepting_member(options)
+        follower = world.others(world.controller)[1]
+        follower.pause()
+        assert await member.commit() == {}
+        follower.resume()
+
+    # The longer session stands for the delays of a busy cluster.
+    assert NetworkWorld(broker_session_timeout_ms=8500).play(story) == []
+    assert not replaced
+
+
+@played
+async def test_an_acknowledgement_on_a_silent_connection_fails_in_time(world):
+    options, node = await create_orders(world)
+    member = await accepting_member(options)
+    for each in world.network.connections_to(node.host):
+        if each.address[0] == CLIENT_HOST:
+            each.fall_silent()
+    async with asyncio.timeout(SILENCE["commit"]):
+        assert list(await member.commit()) == [("orders", 0)]
 
 
 def test_a_join_may_wait_for_a_long_time(replaced):
