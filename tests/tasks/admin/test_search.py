@@ -2,6 +2,7 @@
 
 import json
 from datetime import timedelta
+from uuid import UUID
 
 import pytest
 from hypothesis import given
@@ -57,8 +58,18 @@ def test_the_start_of_an_id_finds_its_job_unless_it_is_likely_to_mean_something_
     def found(**conditions) -> list[int]:
         return [ids.index(each.job_id) for each in find(*jobs, **conditions)]
 
-    assert [found(text=e) for e in ("12345678", "ABCDEF", "123456", "abc")] == [[0], [1], [], []]
+    assert [found(text=e) for e in ("12345678", "ABCDEF", "123456", "abc")] == [[0], [1], [0], []]
+    assert found(text=f" {UUID(ids[1])}\n") == found(job_id=f" {ids[1]} ") == [1]
     assert [found(job_id=each) for each in ("12", "7", "b", "")] == [[0], [2], [], []]
+
+
+@pytest.mark.parametrize("start", ["3f2a1709", "12345678"])
+def test_a_uuid_in_the_arguments_is_found_by_its_start_but_no_number_is(start):
+    order = f"{start}-5b1c-4d6e-8f70-9a0b1c2d3e4f"
+    job = record(Job.create("a", [order]).envelope)
+    for text in f"{order} ", order[:6], order[:7], order[:11].upper():
+        assert find(job, text=text), text
+    assert not find(record(Job.create("a", [12345678]).envelope), text="123456")
 
 
 @given(st.lists(st.text('aBnß17Ж김 "\\\n\x01') | st.integers(), min_size=1), st.data())
