@@ -110,6 +110,8 @@ def purge_warnings(plan: PurgePlan) -> Iterator[str]:
     yield from other_group_warnings(plan.other_groups)
     if plan.endangers_letters:
         yield "dead letters that have no copy of their record cannot be resent after the purge"
+    if plan.retries:
+        yield f"the delayed jobs include {counted(plan.retries, 'failed job')} awaiting a retry"
     if plan.spares_fetched:
         yield "workers still run the jobs that they have already fetched, unless you restart them"
 

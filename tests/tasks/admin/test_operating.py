@@ -210,3 +210,28 @@ def test_only_an_id_can_be_cancelled(job_id, servers):
 def test_the_length_of_a_pause_has_units():
     lengths = map(operating.parse_duration_ms, ["30s", "10m", "10 min", "1h30m", "0.5d"])
     assert [each / 1000 for each in lengths] == [30, 600, 600, 5400, 43_200]
+
+
+async def test_cancelled_jobs_do_not_count_behind_thousands_of_others(mail, monkeypatch):
+    await mail.task.aenqueue("first")
+    jobs = [mail.task.job(str(number)) for number in range(5100)]
+    await mail.send(*(each.envelope for each in jobs))
+    await mail.queue.acancel(jobs[-1].id)
+    assert (await mail.queue.alength()).waiting == 5100
+    assert not (await mail.state()).may_count_cancelled
+    monkeypatch.setattr("minikafka.tasks.admin.admin.MAX_CANCEL_OFFSETS", 100)
+    state = await mail.state()
+    assert (state.waiting, state.may_count_cancelled) == (5101, True)
+
+
+async def test_a_resent_letter_of_a_cancelled_job_is_subtracted_once(mail, admin, monkeypatch):
+    monkeypatch.setattr("minikafka.tasks.admin.admin.MAX_READ_LETTERS", 1)
+    mail.errors = dict.fromkeys(("ann", "bob", "eve"), Reject("no"))
+    async with working(mail.queue):
+        ann, bob, _ = [await mail.task.aenqueue(each) for each in mail.errors]
+        await mail.state(dead=3, waiting=0)
+    await operating.retry(admin, await mail.state(), ann.id)
+    for job in ann, bob:
+        await mail.queue.acancel(job.id)
+    state = await mail.state()
+    assert (state.dead, state.new_dead, state.waiting) == (1, 1, 0)
