@@ -23,6 +23,7 @@ from .positions import (
     Position,
     Positions,
     in_existing_topics,
+    in_whole_topics,
     is_share_group,
     read_positions,
 )
@@ -37,10 +38,11 @@ class PartitionLag(NamedTuple):
 
 
 async def measure_lag(admin: Admin, group: GroupDescription) -> dict[TopicPartition, PartitionLag]:
-    """Return the lag in each partition in which a group has a position or a member, in order."""
+    """Return the lag in each partition of the topics in which a group has a position or member."""
     is_share = is_share_group(group)
     positions = await read_positions(admin, group.group_id, is_share)
     names = {*positions, *(each for member in group.members for each in member.assignment)}
+    names.update(await in_whole_topics(admin, names))
     return partition_lags(names, positions, await _read_ends(admin, names), is_share)
 
 

@@ -122,6 +122,16 @@ async def write_offsets(
         await admin.alter_group_offsets(group_id, offsets)
 
 
+async def in_whole_topics(admin: Admin, names: Iterable[TopicPartition]) -> list[TopicPartition]:
+    """Return all partitions of the existing topics among these, in order.
+
+    A group reads whole topics, also if it has committed in only some of their partitions.
+    """
+    topics = sorted({each.topic for each in await in_existing_topics(admin, names)})
+    found = await admin.describe_topics(topics)
+    return [TopicPartition(topic.name, each.index) for topic in found for each in topic.partitions]
+
+
 async def in_existing_topics(admin: Admin, names: Iterable[TopicPartition]) -> list[TopicPartition]:
     """Return these partitions in order, without those of deleted topics.
 

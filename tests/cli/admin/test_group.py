@@ -93,9 +93,10 @@ def rows_of(outcome: Any) -> list[dict[str, Any]]:
 
 
 def offsets_of(on_broker: Command, group: str) -> dict[int, int | None]:
-    """Return the committed offset of each partition."""
+    """Return the committed offset of each partition that has one."""
     described = rows_of(on_broker("group", "describe", group, "-o", "json"))
-    return {row["partition"]: row["committed_offset"] for row in described}
+    offsets = {row["partition"]: row["committed_offset"] for row in described}
+    return {index: offset for index, offset in offsets.items() if offset is not None}
 
 
 def test_groups_are_listed_with_their_state_and_filtered_by_it(
@@ -273,8 +274,12 @@ def test_partitions_are_chosen_by_topic_by_number_or_by_committed_offset(
         rows = rows_of(on_broker(*reset, *options))
         return [(row["partition"], row["before"]) for row in rows]
 
-    assert chosen("--all-topics") == [(1, 5)]
-    assert chosen("--topic", topic) == [(0, None), (1, 5), (2, None)]
+    assert chosen("--all-topics") == chosen("--topic", topic) == [(0, None), (1, 5), (2, None)]
+    shift = on_broker(*reset[:3], "--all-topics", "--shift-by", "-1", *reset[5:])
+    assert [row["partition"] for row in rows_of(shift)] == [1]
+    assert (
+        "without 2 partitions whose lag is unknown" in on_broker("group", "describe", "choosy").out
+    )
     assert chosen("--topic", f"{topic}:2,0", "--topic", f"{topic}:0") == [(0, None), (2, None)]
     missing = on_broker(*reset, "--topic", f"{topic}:7")
     assert (missing.status, missing.out) == (1, "")
