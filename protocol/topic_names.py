@@ -4,8 +4,19 @@ import re
 
 METADATA_TOPIC = "__cluster_metadata"
 SCHEMAS_TOPIC = "_schemas"
+INTERNAL_NAMES = ("__consumer_offsets", "__transaction_state", "__share_group_state")
 MAX_TOPIC_NAME_LENGTH = 249
 _TOPIC_NAME = re.compile(r"[a-zA-Z0-9._-]+", re.ASCII)
+
+
+def refuse_internal_name(name: str) -> str | None:
+    """Return why a user should not create this topic, or None.
+
+    Brokers accept it, as Kafka's do. But it would lack its configs, and could never be deleted.
+    """
+    if name in INTERNAL_NAMES:
+        return f"{name!r} is an internal topic, which the cluster creates when it needs it"
+    return None
 
 
 def refuse_topic_name(name: str) -> str | None:

@@ -17,8 +17,9 @@ from ..client.administration.positions import (
     Position,
     Positions,
     find_group,
-    in_existing_topics,
+    in_whole_topics,
     is_share_group,
+    read_offsets,
     read_positions,
     write_offsets,
 )
@@ -28,16 +29,19 @@ from ..client.errors import CannotConnect, KafkaTimeout
 from ..client.network.requests import EARLIEST, LATEST
 from ..client.producer import Acks, Producer
 from ..client.record import OffsetAndMetadata
+from ..client.work.dead_letters.letter import DeadLetter
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
+from ..protocol.topic_names import refuse_internal_name
 from ..protocol.topic_partition import TopicPartition
 from ..tasks.admin.admin import QueueAdmin
 from ..tasks.admin.deleting import (
     Deletion,
     delete_exactly,
     deletions_of,
+    require_deletable,
     require_same_topic,
-    why_records_must_stay,
+    topic_to_empty,
 )
 from ..tasks.formats.retention import retention_warnings
 from .reading import CLIENT_ID, ClusterReader, Fields
@@ -68,6 +72,8 @@ class ClusterChanger:
     async def create_topic(self, body: Fields) -> Fields:
         """Create a topic: name, and optionally partitions, replication_factor and configs."""
         name = _required(body, "name", str)
+        if reason := refuse_internal_name(name):
+            raise ValueError(reason)
         configs: Fields = _optional(body, "configs", dict) or {}
         topic = NewTopic(
             name,
@@ -79,22 +85,23 @@ class ClusterChanger:
             await admin.create_topics([topic])
         return {"name": name}
 
-    async def delete_topic(self, name: str, topic_id: str | None = None) -> Fields:
-        """Delete a topic with all its records, including the delayed ones, if it has this id."""
+    async def delete_topic(self, name: str, body: Fields) -> Fields:
+        """Delete a topic with its delayed records, if it has the optional `topic_id`.
+
+        With `dry_run`, only check that.
+        """
         async with await self.new_admin() as admin:
-            if topic_id is not None:
+            await require_deletable(admin, [name])
+            if topic_id := _optional(body, "topic_id", str):
                 await require_same_topic(admin, name, topic_id)
-            await admin.delete_topics([name])
+            if not _optional(body, "dry_run", bool):
+                await admin.delete_topics([name])
         return {"name": name}
 
     async def delete_records(self, name: str, body: Fields) -> Fields:
         """With `dry_run`, return the `deletions` that empty a topic; otherwise carry these out."""
-        if reason := why_records_must_stay(name):
-            raise ValueError(reason)
         async with await self.new_admin() as admin:
-            [topic] = await admin.describe_topics([name])
-            if topic.is_internal:
-                raise ValueError(f"{name!r} is an internal topic: the cluster needs its records")
+            topic = await topic_to_empty(admin, name)
             if not _optional(body, "dry_run", bool):
                 await delete_exactly(admin, deletions_in(body, [name]))
                 return {"name": name}
@@ -159,20 +166,20 @@ class ClusterChanger:
             "error": _optional(body, "error", str),
         }
         pending = [
-            (each.partition, each.offset, each.original_topic)
+            (each.partition, each.offset, each.original_topic, _lacks_original(each))
             async for each in letters.select(**selection)
             if not each.is_resent
         ]
-        ends = {partition: offset + 1 for partition, offset, _ in pending}
+        ends = {partition: offset + 1 for partition, offset, _, _ in pending}
         if "ends" in body:
             ends = dict(_numbers(body, "ends", 2))
         is_dry_run = bool(_optional(body, "dry_run", bool))
         result = await letters.resend(**selection, ends=ends, dry_run=is_dry_run)
-        topics = [name for partition, offset, name in pending if offset < ends.get(partition, 0)]
+        pending = [each for each in pending if each[1] < ends.get(each[0], 0)]
         return result._asdict() | {
             # A resend only logs these letters.
-            "without_original": max(len(topics) - result.resent - result.cancelled, 0),
-            "topics": sorted(set(topics)),
+            "without_original": sum(lacks for *_, lacks in pending),
+            "topics": sorted({name for *_, name, lacks in pending if not lacks}),
             "ends": [*ends.items()],
             "topic_id": found.id.hex(),
         }
@@ -195,7 +202,7 @@ class ClusterChanger:
                 )
                 return {"partitions": body["partitions"]}
             if topic is None:
-                names = await in_existing_topics(admin, positions)
+                names = await in_whole_topics(admin, positions)
             else:
                 (found,) = await admin.describe_topics([topic])
                 names = [TopicPartition(topic, each.index) for each in found.partitions]
@@ -220,9 +227,18 @@ class ClusterChanger:
         ]
         return {"partitions": rows}
 
-    async def delete_group(self, group: str) -> Fields:
-        """Delete a group without members, with its offsets."""
+    async def delete_group(self, group: str, body: Fields) -> Fields:
+        """Delete a group without members, if it has exactly the optional `partitions`.
+
+        They have the form of a reset's, without `after`.
+        """
         async with await self.new_admin() as admin:
+            if "partitions" in body:
+                is_share = is_share_group(await find_group(admin, group))
+                present = await read_offsets(admin, group, is_share)
+                shown = {_name_in(row): row.get("before") for row in _objects(body, "partitions")}
+                if shown != {name: each.offset for name, each in present.items()}:
+                    raise _has_moved(group, "it was not deleted")
             await admin.delete_groups([group])
         return {"group_id": group}
 
@@ -252,6 +268,11 @@ class ClusterChanger:
             client_id=CLIENT_ID,
             request_timeout_ms=REQUEST_TIMEOUT_MS,
         )
+
+
+def _lacks_original(letter: DeadLetter) -> bool:
+    """Return whether a letter has no copy of its record, and reading that record has failed."""
+    return (letter.key, letter.value, letter.original_timestamp) == (None, None, -1)
 
 
 def _start_position(body: Fields) -> StartPosition:
@@ -296,13 +317,19 @@ def _planned_offsets(
     """Return the new offsets in the plan of a reset; raises ValueError if it is outdated."""
     offsets: dict[TopicPartition, OffsetAndMetadata] = {}
     for row in _objects(body, "partitions"):
-        name = TopicPartition(_required(row, "topic", str), _required(row, "partition", int))
+        name = _name_in(row)
         if positions.get(name, Position()).offset != row.get("before"):
-            raise ValueError(
-                f"the offsets of group {group!r} have changed in the meantime, so none was reset"
-            )
+            raise _has_moved(group, "none was reset")
         offsets[name] = OffsetAndMetadata(_required(row, "after", int))
     return offsets
+
+
+def _name_in(row: Fields) -> TopicPartition:
+    return TopicPartition(_required(row, "topic", str), _required(row, "partition", int))
+
+
+def _has_moved(group: str, result: str) -> ValueError:
+    return ValueError(f"the offsets of group {group!r} have changed in the meantime, so {result}")
 
 
 def _count(body: Fields, name: str, maximum: int) -> int:

@@ -2,7 +2,7 @@
 
 from ..client.admin import ConfigEntry, ConfigResource
 from ..client.administration.permissions import if_allowed
-from ..protocol.api.describe_configs import ConfigSource
+from ..protocol.api.describe_configs import ConfigResourceType, ConfigSource
 from ..tasks.formats.retention import warning_about
 from .reading import ClusterReader, Fields
 
@@ -10,6 +10,8 @@ from .reading import ClusterReader, Fields
 async def describe_configs(reader: ClusterReader, resource: ConfigResource) -> list[Fields] | None:
     """Return the configs of a topic, a broker or a group by name; None if that is denied."""
     _, admin = await reader.connect()
+    if resource.type == ConfigResourceType.BROKER:
+        await reader.require_node(int(resource.name))  # A request to it would only time out.
     found = await if_allowed(admin.describe_configs([resource], include_documentation=True))
     if found is None:
         return None

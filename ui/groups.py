@@ -7,6 +7,7 @@ from typing import Final, TypeAlias
 from ..client.admin import AdminClient, GroupListing
 from ..client.administration.permissions import if_allowed
 from ..client.administration.positions import (
+    Position,
     Positions,
     committed_positions,
     find_group,
@@ -18,12 +19,13 @@ from ..client.errors import KafkaError, KafkaTimeout
 from ..protocol.control import ShareWindow
 from ..protocol.errors import ErrorCode
 from ..protocol.topic_partition import TopicPartition
-from .group_rows import Ends, described_group, listed_group, partitions_of
+from .group_rows import Ends, described_group, listed_group, partitions_of, totals
 from .reading import (
     PART_TIMEOUT_S,
     ClusterReader,
     Fields,
     or_nothing,
+    partitions_in,
 )
 
 Groups: TypeAlias = dict[str, tuple[GroupListing, Positions]]
@@ -51,8 +53,9 @@ class GroupReader:
         groups, ends = await self._reader.shared("groups", self._find_groups_and_ends)
         if topic is not None:
             ends = {name: each for name, each in ends.items() if name.topic == topic}
+        cluster = await self._reader.fresh()
         return [
-            listed_group(group, positions, ends)
+            listed_group(group, _in_whole_topics(cluster, positions, positions), ends)
             for _, (group, positions) in sorted(groups.items())
             if topic is None or any(name in ends for name in positions)
         ]
@@ -68,12 +71,15 @@ class GroupReader:
         if group is None and not positions:
             message = f"the cluster has no group {group_id!r}"
             raise KafkaError.of(ErrorCode.GROUP_ID_NOT_FOUND, message)
-        partitions = _existing(await self._reader.fresh(), partitions_of(group, positions))
+        cluster = await self._reader.fresh()
+        positions = _in_whole_topics(cluster, partitions_of(group, positions), positions)
+        partitions = _existing(cluster, positions)
         ends, windows = await asyncio.gather(
-            self._reader.offsets_of(partitions),
+            self._ends_of(partitions),
             self._windows_of(group_id, partitions if is_share else ()),
         )
-        return described_group(group_id, group, positions, ends, windows)
+        described = described_group(group_id, group, positions, ends, windows)
+        return described | totals(group, positions, ends)
 
     async def describe_readers(self, topic: str, index: int) -> list[Fields]:
         """Return at most MAX_READERS groups of a partition, with only this partition.
@@ -93,12 +99,15 @@ class GroupReader:
         ]
 
     async def _find_groups_and_ends(self) -> tuple[Groups, Ends]:
-        """Return the groups, and the offsets of their partitions."""
+        """Return the groups, and the offsets of their topics."""
         groups = await self.find_groups()
         names = {name for _, offsets in groups.values() for name in offsets}
-        partitions = _existing(await self._reader.fresh(), names)
+        cluster = await self._reader.fresh()
+        return groups, await self._ends_of(_existing(cluster, _in_whole_topics(cluster, names, {})))
+
+    async def _ends_of(self, partitions: list[Partition]) -> Ends:
         unknown = dict.fromkeys(TopicPartition(each.topic, each.index) for each in partitions)
-        return groups, unknown | await self._reader.offsets_of(partitions)
+        return unknown | await self._reader.offsets_of(partitions)
 
     async def find_groups(self) -> Groups:
         """Return all groups with their positions; raises KafkaTimeout if no node answers."""
@@ -179,6 +188,15 @@ async def _committed_by(admin: AdminClient, names: list[str], node_id: int) -> d
             found = {name: await if_allowed(admin.list_group_offsets(name)) or {} for name in part}
         positions |= {name: committed_positions(each) for name, each in found.items()}
     return positions
+
+
+def _in_whole_topics(
+    cluster: Cluster, names: Iterable[TopicPartition], positions: Positions
+) -> Positions:
+    """Add an empty position for each partition in the topics of `names` that has none."""
+    topics = filter(None, map(cluster.topics.get, {each.topic for each in names}))
+    whole = (TopicPartition(each.topic, each.index) for each in partitions_in(topics))
+    return {**dict.fromkeys(whole, Position()), **positions}
 
 
 def _existing(cluster: Cluster, names: Iterable[TopicPartition]) -> list[Partition]:

@@ -7,20 +7,25 @@ Every answer has limits, so that neither a huge topic nor huge records can slow 
     time      the page has what was found within MAX_READ_S
 
 A search of a whole topic is a series of such pages, which the browser requests and may stop.
+
+A page shows the log up to its high watermark, and marks the records that a consumer with
+`read_committed` does not get. A row is sent once, when its transaction may still be open, so new
+records are shown only as such a consumer gets them.
 """
 
 import asyncio
 from collections import defaultdict
-from collections.abc import AsyncGenerator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from heapq import merge, nlargest
 from math import inf
 from typing import Any, Final, NamedTuple, TypeAlias
 
-from ..client.consumer import Consumer
+from ..client.consumer import Consumer, IsolationLevel
 from ..client.errors import KafkaError, KafkaTimeout
 from ..client.record import ConsumerRecord
 from ..client.work.dead_letters.letter import parse_letter
 from ..client.work.dead_letters.topic import DeadLetterTopic
+from ..protocol.batch import Buffer, iterate_batches, read_header
 from ..protocol.topic_partition import TopicPartition
 from ..registry.decoding import Decoder
 from . import content
@@ -118,6 +123,20 @@ def _number(fields: Mapping[str, str], name: str) -> int | None:
     return int(value)
 
 
+class _Consumer(Consumer):
+    has_seen_transaction = False
+
+    def watch_transactions(self) -> None:
+        """Set `has_seen_transaction` from now on; a decoded record does not show it."""
+
+        def split(view: Buffer) -> Iterator[memoryview]:
+            for batch in iterate_batches(view):
+                self.has_seen_transaction |= read_header(batch).is_transactional
+                yield batch
+
+        self._require_running().fetcher.split_batches = split
+
+
 class RecordReader:
     """Reads the records of topics; each call has connections of its own."""
 
@@ -130,24 +149,28 @@ class RecordReader:
 
         The page leaves out records that cannot be decoded; `problem` is the error of the last one.
         It covers `searched` offsets of its `partitions`, and `unread` offsets remain in the
-        direction of reading.
+        direction of reading. `ends` has the high watermarks, by which a page sees its own age.
         """
         offsets = await self._cluster.topic_offsets(topic, query.partition)
         bounds = {index: (each.start, each.high_watermark) for index, each in offsets.items()}
-        async with await self._consumer(POLL_MS) as consumer:
+        async with await self._consumer(POLL_MS, "read_uncommitted") as consumer:
+            consumer.watch_transactions()
             begin = query.begin
             if query.timestamp is not None:
                 begin = await _offsets_at(consumer, topic, query.timestamp, bounds)
             is_backward = query.is_backward
             span = Span(bounds, query.end if is_backward else begin, is_backward=is_backward)
-            page = _Page(query, self._decoder)
+            page = _Page(query)
             window: Window = {}
             loop = asyncio.get_running_loop()
             last_step_s = loop.time() + (SEARCH_S if query.text else inf)
             try:
                 async with asyncio.timeout(MAX_READ_S):
                     while window := span.grow(page.next_step(span.unread)):
-                        await _read(consumer, topic, window, page)
+                        async for records, problem in _read(consumer, topic, window):
+                            page.problem = problem or page.problem
+                            for record, decoded in await _with_decoded(records, self._decoder):
+                                page.add(record, decoded)
                         if loop.time() >= last_step_s:
                             break
             except TimeoutError:
@@ -159,10 +182,13 @@ class RecordReader:
                     ) from None
         rows = page.finish(span)
         problem = await self._mark_resent(topic, rows)
+        if rows and consumer.has_seen_transaction:
+            problem = await self._mark_uncommitted(topic, rows) or problem
         return {
             "messages": rows,
             "read": page.read_count,
             "partitions": sorted(bounds),
+            "ends": {index: end for index, (_, end) in bounds.items()},
             "searched": span.count,
             "unread": span.unread_count,
             "problem": page.problem or problem,
@@ -179,10 +205,10 @@ class RecordReader:
         second.
         """
         offsets = await self._cluster.topic_offsets(topic, None)
-        positions = {index: each.high_watermark for index, each in offsets.items()}
-        positions |= {index: each for index, each in (begin or {}).items() if index in positions}
+        ends = {index: each.high_watermark for index, each in offsets.items()}
+        positions = ends | {index: each for index, each in (begin or {}).items() if index in ends}
         loop = asyncio.get_running_loop()
-        async with await self._consumer(TAIL_WAIT_MS) as consumer:
+        async with await self._consumer(TAIL_WAIT_MS, "read_committed") as consumer:
             consumer.assign([(topic, index) for index in positions])
             for index, offset in positions.items():
                 consumer.seek((topic, index), offset)
@@ -204,6 +230,9 @@ class RecordReader:
                     _row(record, TAIL_TEXT_BYTES, decoded)
                     for record, decoded in await _with_decoded(records, self._decoder)
                 ]
+                # A letter that has only just arrived cannot have been resent.
+                earlier = [row for row in rows if row["offset"] < ends[row["partition"]]]
+                problem = await self._mark_resent(topic, earlier) or problem
                 yield {
                     "messages": rows,
                     "skipped": skipped,
@@ -228,18 +257,51 @@ class RecordReader:
         except (KafkaError, TimeoutError, ValueError) as error:
             return f"cannot tell which dead letters were resent: {str(error) or 'timed out'}"
         for row in rows:
-            row["dead_letter"]["is_resent"] = (row["partition"], row["offset"]) in resent
+            row["dead_letter"]["is_resent"] = _place(row) in resent
         return None
 
-    async def _consumer(self, fetch_max_wait_ms: int) -> Consumer:
+    async def _mark_uncommitted(self, topic: str, rows: list[Fields]) -> str | None:
+        """Read these records again as a consumer of committed ones; return an error.
+
+        A row that it does not get has the `transaction` "aborted", or "open" if it is in or behind
+        a transaction that has not ended.
+        """
+        names = [*{TopicPartition(topic, row["partition"]) for row in rows}]
+        try:
+            async with (
+                asyncio.timeout(MAX_READ_S),
+                await self._consumer(POLL_MS, "read_committed") as consumer,
+            ):
+                stable = {n.partition: e for n, e in (await consumer.end_offsets(names)).items()}
+                window: Window = {}
+                for index, offset in sorted(map(_place, rows)):
+                    if offset < stable[index]:
+                        window[index] = window.get(index, (offset,))[0], offset + 1
+                committed = {
+                    (each.partition, each.offset)
+                    async for records, _ in _read(consumer, topic, window)
+                    for each in records
+                }
+                starts = await consumer.beginning_offsets(names)  # Retention may have been faster.
+        except (KafkaError, TimeoutError) as error:
+            return f"cannot tell which records were aborted: {str(error) or 'timed out'}"
+        for row in rows:
+            index, offset = place = _place(row)
+            if offset >= stable[index]:
+                row["transaction"] = "open"
+            elif place not in committed and offset >= starts[TopicPartition(topic, index)]:
+                row["transaction"] = "aborted"
+        return None
+
+    async def _consumer(self, fetch_max_wait_ms: int, isolation: IsolationLevel) -> _Consumer:
         """Return a new consumer; at the end of a log, each of its requests waits this long."""
-        return Consumer(
+        return _Consumer(
             fetch_max_wait_ms=fetch_max_wait_ms,
             bootstrap_servers=await self._cluster.find_server(),
             connector=self._cluster.connector,
             client_id=CLIENT_ID,
             auto_offset_reset="earliest",
-            isolation_level="read_uncommitted",  # The page shows the log up to its high watermark.
+            isolation_level=isolation,
             max_partition_fetch_bytes=PARTITION_FETCH_BYTES,
             max_decompressed_bytes=MAX_DECOMPRESSED_BYTES,
             allow_auto_create_topics=False,
@@ -251,8 +313,7 @@ class RecordReader:
 class _Page:
     """The records found so far."""
 
-    def __init__(self, query: Query, decoder: Decoder | None) -> None:
-        self.decoder = decoder
+    def __init__(self, query: Query) -> None:
         self.read_count = 0
         self.problem: str | None = None
         self._query = query
@@ -316,8 +377,10 @@ class _Page:
         return found[first : first + count]
 
 
-async def _read(consumer: Consumer, topic: str, window: Window, page: _Page) -> None:
-    """Read exactly the offsets of a window, some of which may have no record.
+async def _read(
+    consumer: Consumer, topic: str, window: Window
+) -> AsyncGenerator[tuple[list[ConsumerRecord], str | None]]:
+    """Yield the results of `_next_records` for exactly the offsets of a window.
 
     Removes each partition from the window when it has been read.
     """
@@ -328,10 +391,7 @@ async def _read(consumer: Consumer, topic: str, window: Window, page: _Page) -> 
         consumer.seek((topic, index), begin)
     while window:
         records, problem = await _next_records(consumer, POLL_MS)
-        page.problem = problem or page.problem
-        wanted = [each for each in records if each.offset < window.get(each.partition, (0, 0))[1]]
-        for record, decoded in await _with_decoded(wanted, page.decoder):
-            page.add(record, decoded)
+        yield [e for e in records if e.offset < window.get(e.partition, (0, 0))[1]], problem
         for index, (_, end) in list(window.items()):
             if await consumer.position((topic, index)) >= end:
                 consumer.pause((topic, index))
@@ -421,6 +481,10 @@ def _row(record: ConsumerRecord, max_text_bytes: int, decoded: Decoded) -> Field
         "size_bytes": _size(record),
         "dead_letter": _letter_row(record),
     }
+
+
+def _place(row: Fields) -> tuple[int, int]:
+    return row["partition"], row["offset"]
 
 
 def _letter_row(record: ConsumerRecord) -> Fields | None:

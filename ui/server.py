@@ -405,7 +405,7 @@ class UiServer:
 
     async def _delete_topic(self, request: web.Request) -> web.StreamResponse:
         name, body = request.match_info["name"], await body_of(request)
-        return await self._change(self._changer.delete_topic(name, body.get("topic_id")))
+        return await self._change(self._changer.delete_topic(name, body))
 
     async def _delete_records(self, request: web.Request) -> web.StreamResponse:
         name, body = request.match_info["name"], await body_of(request)
@@ -424,7 +424,8 @@ class UiServer:
         return await self._change(self._changer.reset_offsets(name_in(request, "id"), body))
 
     async def _delete_group(self, request: web.Request) -> web.StreamResponse:
-        return await self._change(self._changer.delete_group(name_in(request, "id")))
+        body = await body_of(request)
+        return await self._change(self._changer.delete_group(name_in(request, "id"), body))
 
     async def _change_configs(self, request: web.Request) -> web.StreamResponse:
         body = await body_of(request)

@@ -8,7 +8,7 @@ from ...client.admin import AdminClient
 from ...client.network.requests import LATEST
 from ...protocol.errors import PolicyViolation
 from ...protocol.topic_partition import TopicPartition
-from ...tasks.admin.deleting import why_records_must_stay
+from ...tasks.admin.deleting import topic_to_empty
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure
@@ -51,8 +51,6 @@ def delete_records(
     """
     if not re.fullmatch(r"end|[0-9]{1,19}", before):
         raise click.BadParameter(f"--before takes an offset or end, not {before!r}")
-    if reason := why_records_must_stay(name):
-        raise Failure(reason)
     chosen, offset = ChosenTopic(name, indexes or None), None if before == "end" else int(before)
     starts = command.ask(bootstrap, lambda admin: _delete(admin, chosen, offset))
     show(
@@ -66,9 +64,10 @@ async def _delete(
     admin: AdminClient, chosen: ChosenTopic, offset: int | None
 ) -> dict[TopicPartition, int]:
     """Delete the records before an offset, or all for None; return the new start offsets."""
-    [topic] = await admin.describe_topics([chosen.name])
-    if topic.is_internal:
-        raise Failure(f"{topic.name!r} is an internal topic: the cluster needs its records")
+    try:
+        await topic_to_empty(admin, chosen.name)
+    except ValueError as error:
+        raise Failure(str(error)) from error
     partitions = await choose_partitions(admin, [chosen])
     ends = await admin.list_offsets(dict.fromkeys(partitions, LATEST))
     # The broker would refuse only the partition that is too short, and delete in the others.

@@ -1,9 +1,10 @@
-"""Deletes the records that a user has agreed to delete."""
+"""Deletes the records that a user has agreed to delete, and refuses those that must stay."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from ...client.admin import AdminClient
+from ...client.admin import AdminClient, ConfigResource
+from ...client.administration.permissions import if_allowed
 from ...client.network.metadata import TopicInfo
 from ...client.work.dead_letters.resend_log import LOG_SUFFIX
 from ...protocol.dead_letters import TOPIC_PREFIX
@@ -62,7 +63,32 @@ async def require_same_topic(admin: AdminClient, name: str, topic_id: str) -> No
         raise ValueError(f"topic {name!r} was deleted and created again, so nothing was changed")
 
 
-def why_records_must_stay(name: str) -> str | None:
+async def topic_to_empty(admin: AdminClient, name: str) -> TopicInfo:
+    """Return a topic whose records a user may delete; raises ValueError or KafkaError."""
+    if reason := _why_records_must_stay(name):
+        raise ValueError(reason)
+    [topic] = await admin.describe_topics([name])
+    if topic.is_internal:
+        raise ValueError(f"{name!r} is an internal topic: the cluster needs its records")
+    resource = ConfigResource.topic(name)
+    found = await if_allowed(admin.describe_configs([resource]))  # Else the broker refuses later.
+    if found and (policy := found[resource].get("cleanup.policy")) and policy.value == "compact":
+        raise ValueError(
+            f"topic {name!r} is only compacted: to delete its records, add delete to its "
+            "cleanup.policy"
+        )
+    return topic
+
+
+async def require_deletable(admin: AdminClient, names: Sequence[str]) -> None:
+    """Raise ValueError if a topic that stays needs one of these; or KafkaError."""
+    staying = set(await admin.list_topics()).difference(names)
+    for name in names:
+        if (letters := name.removesuffix(LOG_SUFFIX)) in staying:
+            raise ValueError(f"{_why_records_must_stay(name)}; delete the topic {letters!r} first")
+
+
+def _why_records_must_stay(name: str) -> str | None:
     """Return why a topic must not be emptied, if the schema registry or workers rely on it."""
     if name == SCHEMAS_TOPIC:
         return f"the Schema Registry needs {name!r}; delete schemas through its REST API"

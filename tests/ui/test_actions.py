@@ -4,136 +4,29 @@ import base64
 import itertools
 import json
 import re
-from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from urllib.parse import quote
 
 import msgpack
 import pytest
-from playwright.sync_api import Locator, Page, expect
+from playwright.sync_api import expect
 
-from minikafka import NewTopic, TopicPartition, sync
-from minikafka.tasks import Queue, Reject, current_attempt
-from minikafka.testing import Broker, Queues
+from minikafka import NewTopic, sync
 from minikafka.ui.guard import TOKEN_HEADER
 
 from ..support.dead_letters import new_shop
 from ..support.queue_admin import envelope
-from ..support.waiting import DEADLINE_MS
-from .browser import BLOCK_STORAGE, PROGRAM, Ui, browse, double_click
+from .browser import BLOCK_STORAGE, PROGRAM, double_click
+from .desk import desk as desk
+from .desk import shared as shared
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(PROGRAM is None, reason="Chromium is not installed"),
 ]
 
-NUMBERS = itertools.count()
 PHONE = {"width": 390, "height": 800}
 NOON = datetime(2020, 1, 1, 12, tzinfo=UTC)
-
-
-class Desk:
-    """A node, its web UI, and clients that prepare and check what a page does."""
-
-    def __init__(self, broker: Broker, ui: Ui, admin: sync.AdminClient, queues: Queues) -> None:
-        self.broker, self.ui, self.admin, self.queues = broker, ui, admin, queues
-        self.name = f"case-{next(NUMBERS)}"
-        self.calls: list[str] = []
-        self.page: Page
-
-    def open(self, view: str, **options) -> Page:
-        self.page = self.ui.open(view, **options)
-        self.page.set_default_timeout(DEADLINE_MS)
-        return self.page
-
-    def topic(self, *values: bytes, suffix: str = "", partitions: int = 1) -> str:
-        self.admin.create_topics([NewTopic(self.name + suffix, partitions, 1)])
-        self.write(self.name + suffix, *values)
-        return self.name + suffix
-
-    def write(self, topic: str, *values: bytes, **options) -> None:
-        with sync.Producer(**self.broker.client_options) as producer:
-            for value in values:
-                producer.send(topic, value, partition=0, **options)
-
-    def values(self, topic: str) -> list[bytes]:
-        return [each.value for each in self.broker.records(topic)]
-
-    def commit(self, offsets: dict[tuple[str, int], int]) -> None:
-        self.admin.alter_group_offsets(self.name, offsets)
-
-    def committed(self) -> dict[TopicPartition, int]:
-        return {name: e.offset for name, e in self.admin.list_group_offsets(self.name).items()}
-
-    def queue(self, *outcomes: str):
-        """Return the task of a queue whose jobs have failed once: "dead…" or "retrying…"."""
-        self.tasks = Queue(self.name, retry_backoff_s=3600)
-
-        @self.tasks.task(name="send")
-        def send(outcome: str) -> None:
-            self.calls.append(outcome)
-            if outcome.startswith("dead"):
-                raise Reject("no")
-            if outcome.startswith("retrying") and current_attempt() == 1:
-                raise ConnectionError("no")
-
-        if outcomes:
-            self.tasks.enqueue_many(map(send.job, outcomes))
-            self.queues.run(self.tasks)
-        return send
-
-    def waiting(self) -> list[str]:
-        return sorted(job.args[0] for job in self.queues.enqueued(self.tasks))
-
-    @property
-    def dialog(self) -> Locator:
-        return self.page.get_by_role("dialog")
-
-    @property
-    def messages(self) -> Locator:
-        return self.page.locator(".messages")
-
-    def button(self, name: str) -> Locator:
-        """Return the first button with this name; while a dialog is open, that of the dialog."""
-        place = self.page.locator("dialog, body:not(:has(dialog)) main")
-        return place.get_by_role("button", name=name, exact=True).first
-
-    def press(self, *names: str) -> None:
-        for name in names:
-            self.button(name).click()
-
-    def fill(self, **texts: str) -> None:
-        for name, text in texts.items():
-            field = self.dialog.locator(f"[name={name}]")
-            is_list = field.evaluate("field => field.tagName") == "SELECT"
-            (field.select_option if is_list else field.fill)(text)
-
-    def open_job(self, text: str) -> Locator:
-        self.page.get_by_role("search").get_by_role("searchbox").fill(text)
-        self.page.keyboard.press("Enter")
-        return self.page.get_by_role("article")
-
-
-@pytest.fixture(scope="module")
-def shared() -> Iterator[tuple[Broker, Ui]]:
-    expect.set_options(timeout=DEADLINE_MS)
-    with Broker() as broker, browse(broker.bootstrap_servers) as ui:
-        yield broker, ui
-
-
-@pytest.fixture
-def desk(shared: tuple[Broker, Ui]) -> Iterator[Desk]:
-    """Also checks that no script of the page has failed."""
-    broker, ui = shared
-    with sync.AdminClient(**broker.client_options) as admin, Queues(broker) as queues:
-        desk = Desk(broker, ui, admin, queues)
-        try:
-            yield desk
-            assert desk.page.page_errors() == []
-        finally:
-            for context in ui.browser.contexts:
-                context.close()
-            broker.recover()
 
 
 def test_a_purge_names_all_records_and_spares_a_topic_without_waiting_ones(desk):
@@ -258,7 +151,7 @@ def test_a_form_keeps_its_input_after_a_refusal(desk, view, button, action, fiel
     expect(desk.dialog.get_by_role("alert")).to_contain_text(reason)
     page.route("**/api/**", lambda route: route.abort())
     desk.press(action)
-    expect(desk.dialog.get_by_role("alert")).to_contain_text("The web UI has stopped")
+    expect(desk.dialog.get_by_role("alert")).to_contain_text("The web UI has not answered")
     expect(desk.dialog.get_by_text("Failed to fetch")).to_be_hidden()
     expect(desk.dialog.locator(f"[name={field}]")).to_have_value(text.format(desk.name))
 
@@ -401,6 +294,7 @@ def test_a_dialog_closes_when_the_reader_goes_back(desk):
 def test_a_topic_that_was_created_again_since_the_question_stays(desk):
     desk.open(f"topics/{desk.topic()}")
     desk.press("Delete")
+    expect(desk.dialog).to_be_visible()
     desk.admin.delete_topics([desk.name])
     desk.topic(b"new")
     desk.press("Delete")
@@ -520,7 +414,6 @@ def test_errors_are_korean_and_their_english_details_are_folded(desk):
         ("topics", "토픽 만들기", {"name": "주문"}, "만들기", "영문자"),
         ("topics", "토픽 만들기", {"name": desk.name}, "만들기", "이미 있습니다"),
         (f"topics/{desk.name}", "레코드 쓰기", {}, "쓰기", "키가 있어야"),
-        (f"topics/{desk.name}", "토픽 비우기", {}, "삭제", "cleanup.policy"),
         (
             f"topics/{desk.name}/configs",
             "변경: cleanup.policy",

@@ -100,9 +100,9 @@ def test_the_other_pages_wrap_names_between_their_words(ui):
     page.close()
 
 
-def test_the_error_is_the_widest_column(queue_page):
+def test_a_long_error_has_the_widest_column(queue_page):
     resize(queue_page, DESKTOP)
-    for table in queue_page.locator(".jobs table").all():
+    for table in queue_page.locator(".jobs table").filter(has_text=ERROR).all():
         widths = {
             each.inner_text(): each.bounding_box()["width"] for each in table.locator("th").all()
         }

@@ -944,7 +944,7 @@ def test_errors_have_the_language_of_the_page(ui, cluster):
     page.keyboard.press("Enter")
     expect(page.get_by_text("클러스터에 orders 토픽이 없습니다")).to_be_visible()
     page.route("**/api/cluster", lambda route: route.abort())
-    gone = page.get_by_text("웹 UI가 종료되었습니다")
+    gone = page.get_by_text("웹 UI가 응답하지 않습니다")
     expect(gone).to_be_visible()
     assert gone.evaluate("element => element.closest('[lang]').lang") == "ko"
 

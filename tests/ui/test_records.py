@@ -187,12 +187,13 @@ async def test_a_slow_leader_hides_no_records(page, shared_broker, monkeypatch):
     values = [str(number) for number in range(40)]
     await fill(shared_broker, "slow", map(str.encode, values))
     path = TOPIC.format("slow")
-    read = records._read
+    read, used = records._read, []
 
-    async def read_only_one_part(consumer, topic, window, page):
-        if page.read_count:
+    def read_only_one_part(consumer, topic, window):
+        if consumer in used:
             raise TimeoutError  # As if MAX_READ_S were over.
-        await read(consumer, topic, window, page)
+        used.append(consumer)
+        return read(consumer, topic, window)
 
     with monkeypatch.context() as patch:
         patch.setattr(records, "_read", read_only_one_part)
@@ -258,22 +259,14 @@ async def test_an_unreadable_batch_does_not_hide_the_other_records(page, shared_
     assert (shown, len(problems)) == (["c"], 1)
 
 
-async def test_pages_and_new_records_include_those_of_open_transactions(page, shared_broker):
+async def test_a_page_marks_the_records_of_an_open_transaction(page, shared_broker):
     await fill(shared_broker, "pending", [b"old"])
     options = {"bootstrap_servers": shared_broker.bootstrap_servers, "transactional_id": "pending"}
-    async with (
-        asyncio.timeout(DEADLINE_S),
-        Producer(**options) as producer,
-        producer.transaction(),
-        page.session.get("/api/topics/pending/tail") as response,
-    ):
-        values = values_of(response)
-        await anext(values)
+    async with Producer(**options) as producer, producer.transaction():
         await producer.send_and_wait("pending", b"open")
-        while not (shown := texts(await anext(values))):
-            pass
-        assert shown == ["open"]
-        assert texts(await page.get(TOPIC.format("pending"))) == ["old", "open"]
+        found = await page.get(TOPIC.format("pending"))
+        assert texts(found) == ["old", "open"]
+        assert [each.get("transaction") for each in found["messages"]] == [None, "open"]
         assert texts(await page.get(TOPIC.format("pending") + "?filter=ope")) == ["open"]
 
 

@@ -36,7 +36,16 @@ function viewAt(parts) {
 
 function addressParts() {
   const parts = location.hash.replace(/^#\/?|\?.*/g, "").split("/").filter(Boolean);
-  return parts.map((part) => (part === EMPTY_NAME ? "" : decodeURIComponent(part)));
+  return parts.map((part) => (part === EMPTY_NAME ? "" : part.replace(/(%[\da-f]{2})+/gi, decoded)));
+}
+
+/** In an address that was typed, as in #/groups/50%fee, a percent sign may stand for itself. */
+function decoded(escapes) {
+  try {
+    return decodeURIComponent(escapes);
+  } catch {
+    return escapes;
+  }
 }
 
 function navigate() {

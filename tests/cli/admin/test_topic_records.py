@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from minikafka.broker.coordinator.registry import INTERNAL_TOPICS
 from minikafka.tasks.formats.names import QueueNames, owned_by
 
 
@@ -66,6 +67,21 @@ def test_dead_letters_can_be_deleted_but_no_state(on_broker, shared_broker, name
     left = len(shared_broker.records(name))
     on_broker("topic", "delete", name)
     assert (outcome.status, left) == ((1, 1) if is_kept else (0, 0))
+
+
+def test_a_resend_log_is_deleted_only_with_its_dead_letters(on_broker, shared_broker):
+    names = "kept.dead.resend-log", "kept.dead"
+    for name in names:
+        shared_broker.create_topic(name)
+    refused = on_broker("topic", "delete", names[0])
+    assert (refused.status, "resent twice" in refused.err) == (1, True)
+    assert on_broker("topic", "delete", *names).status == 0
+
+
+@pytest.mark.parametrize("name", INTERNAL_TOPICS)
+def test_an_internal_topic_is_not_created(on_broker, name):
+    outcome = on_broker("topic", "create", name)
+    assert (outcome.status, "which the cluster creates" in outcome.err) == (1, True)
 
 
 def test_an_internal_topic_is_refused(on_broker):

@@ -44,7 +44,7 @@ export class RecordList {
       else this.#open.delete(key);
       this.#redraw();
     };
-    return h("li", { key }, h("details", { open: Boolean(forms), ontoggle },
+    return h("li", { key, class: row.transaction }, h("details", { open: Boolean(forms), ontoggle },
       h("summary", null,
         h("span", { class: "place" }, `${row.partition} : ${number(row.offset)}`),
         h("time", { class: "time quiet minor" }, time(row.timestamp)),
@@ -53,8 +53,10 @@ export class RecordList {
         h("span", { class: `${row.value ? "value" : "quiet"}${letter ? " minor" : ""}` },
           row.value ? preview(row.value) : t(letter ? "noCopy" : "tombstone")),
         row.is_cut && h("small", { class: "quiet" }, t("recordIsCut")),
+        row.transaction && h("span", { class: "badge behind" }, t(`transaction.${row.transaction}`)),
         letter?.is_resent && h("span", { class: "badge" }, t("wasResent"))),
-      forms && letter && !letter.is_resent && h("p", null, this.#resender.button(row)),
+      forms && row.transaction && h("p", { class: "quiet" }, t(`transactionMeaning.${row.transaction}`)),
+      forms && letter && !letter.is_resent && !row.transaction && h("p", null, this.#resender.button(row)),
       forms && this.#fields(row, forms)));
   }
 

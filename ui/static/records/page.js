@@ -23,6 +23,8 @@ export class RecordPage {
   #onChange;
   #rows = new Map();
   #reading = null;
+  /** The high watermark of each partition when the newest part of the page was read. */
+  #ends = {};
 
   /** `fields` are the position and the partition, as parameters of the request. */
   constructor(topic, fields, filter, onChange) {
@@ -68,18 +70,23 @@ export class RecordPage {
     return isNewestFirst ? rows.reverse() : rows;
   }
 
+  /** Whether the page was read to the end of the topic, and one of these partitions has grown since. */
+  isBehind(partitions) {
+    return !this.next && partitions.some(({ index, end_offset: end }) => end > this.#ends[index]);
+  }
+
   /** Return those of the topic's partitions that the page should cover, but does not. */
   silentOf(indexes) {
     if (!this.partitions || "partition" in this.#fields) return [];
     return indexes.filter((index) => !this.partitions.includes(index));
   }
 
-  #add({ messages, previous, next, partitions, searched, unread, problem }) {
+  #add({ messages, previous, next, partitions, ends = {}, searched, unread, problem }) {
     const isForward = ["from", "offset", "timestamp"].some((name) => name in this.#fields);
     const found = messages.map((row) => [`${row.partition}:${row.offset}`, row]);
     this.#rows = new Map(isForward ? [...this.#rows, ...found] : [...found, ...this.#rows]);
     if (!this.partitions || !isForward) this.previous = previous;
-    if (!this.partitions || isForward) this.next = next;
+    if (!this.partitions || isForward) [this.next, this.#ends] = [next, ends];
     this.partitions = this.partitions?.filter((index) => partitions.includes(index)) ?? partitions;
     this.searched += searched;
     this.unread = unread;

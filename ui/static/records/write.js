@@ -5,7 +5,7 @@ import { t } from "../language.js";
 
 const BASE64 = /^[A-Za-z\d+/]*={0,2}$/;
 
-/** Return the dialog for a record of this topic; it calls `onWritten` after the acknowledgement. */
+/** Return the dialog for a record of this topic; it calls `onWritten` when the record may have been stored. */
 export function recordForm(topic, onWritten) {
   const formats = (...names) => names.map((name) => [name, t(`format.${name}`)]);
   return {
@@ -25,8 +25,7 @@ export function recordForm(topic, onWritten) {
       { name: "headers", label: t("headers"), hint: t("headersHint"), isLong: true, parse: headersIn },
     ],
     submit: async ({ key, value = null, headers }) => {
-      const { partition, offset } = await send("POST", path`/api/topics/${topic}/messages`, { key, value, headers });
-      onWritten();
+      const { partition, offset } = await send("POST", path`/api/topics/${topic}/messages`, { key, value, headers }).finally(onWritten);
       return { done: t("recordWritten", partition, offset) };
     },
   };

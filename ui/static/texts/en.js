@@ -36,7 +36,11 @@ export default {
 
   // Errors by their code, where the server's sentence is too technical. ko.sentences.js has further codes.
   errorDetails: "Details",
-  "error.NO_SERVER": "The web UI has stopped. Start the command again, and open the address that it prints.",
+  "error.NO_SERVER": (isChange) => (
+    isChange
+      ? "The web UI has not answered, so the change may or may not have been made. Check that before you repeat it."
+      : "The web UI does not answer. If it has stopped, start the command again, and open the address that it prints."
+  ),
   "error.NO_RESPONSE": (isChange) => (
     `The cluster does not respond. Check that its nodes are running.${isChange ? " The change may or may not have been made." : ""}`
   ),
@@ -73,6 +77,7 @@ export default {
   source: "Source",
   state: "State",
   size: "Size",
+  date: "Date",
   time: "Time",
 
   // Nodes
@@ -195,7 +200,13 @@ export default {
   ),
   noRecords: "No records here.",
   waiting: "Waiting for new records …",
-  tailing: "New records appear at the top.",
+  tailing: "New records appear at the top. An open transaction holds them back, and aborted ones are left out.",
+  refresh: "Refresh",
+  topicHasChanged: "The topic has changed since this list was read.",
+  "transaction.aborted": "aborted",
+  "transaction.open": "held back",
+  "transactionMeaning.aborted": "Its transaction was aborted. Consumers with read_committed skip this record.",
+  "transactionMeaning.open": "This record is in or behind an open transaction. Consumers with read_committed wait until that ends.",
   skipped: (skipped) => (
     `Too fast to show everything: ${count(skipped, "record")} left out. To see them all, choose another option under “Show”.`
   ),
@@ -313,9 +324,17 @@ export default {
   "purge.delayed": "Purge delayed jobs",
   "purge.dead": "Purge dead letters",
   purgeQuestion: (kind, jobs) => `Delete ${jobsOf(kind, jobs)}?`,
+  purgeRetries: (jobs, mayBeMore) => (
+    `${mayBeMore ? "At least " : ""}${format(jobs)} of them ${jobs === 1 ? "has failed, and waits" : "have failed, and wait"} for a retry.`
+  ),
+  mayCountCancelled: "The queue is too long to find all cancelled jobs, so these figures may include some.",
   purgeScope: "This deletes all earlier records of their partitions too, also finished ones. In total:",
-  purgeResult: (kind, jobs) => `Purged ${jobsOf(kind, jobs)}.`,
-  purgeMissed: (jobs) => `A worker has moved ${count(jobs, "job")} on since the question, so only the others were deleted. Purge again for the rest.`,
+  purgeResult: (kind, jobs, isBound) => `Purged ${isBound && jobs !== null ? "at most " : ""}${jobsOf(kind, jobs)}.`,
+  "purgeMissed.waiting": (jobs) => `Workers took ${count(jobs, "job")} in the meantime.`,
+  "purgeMissed.delayed": (jobs) => `Workers moved ${count(jobs, "job")} on in the meantime: purge again.`,
+  "purgeMissed.dead": (letters) => `${count(letters, "dead letter")} left the queue in the meantime, as by a resend.`,
+  purgeCountsFetched: "The count includes the jobs that workers had already fetched; those still run.",
+  purgeNeedsPause: "To keep workers from starting jobs during a purge, pause the queue first.",
   behindTransaction: (records) => (
     `“Waiting” includes ${count(records, "record")} in or behind an open transaction. The lists and the search leave such records out until it ends.`
   ),
@@ -371,6 +390,8 @@ export default {
   groupHasOffsetsIn: (topics) => `It has offsets in: ${topics}.`,
   groupDeleted: (group) => `Deleted the group ${group}.`,
   deletedUnread: (records) => `${format(records)} deleted unread`,
+  withoutCommit: (records) => `${count(records, "record")} without a commit`,
+  noCommit: "no commit",
   member: "Member",
   members: "Members",
   noMembers: "No consumer of this group is running.",

@@ -15,8 +15,8 @@ const records = ({ from, to }) => (
     : to - from < 10 ? `${from}번부터 ${to - 1}번까지의 레코드` : `레코드 ${format(to - from)}개`
 );
 
-const jobsOf = (kind, jobs) => (
-  `${{ waiting: "대기 작업", delayed: "지연 작업", dead: "데드 레터" }[kind]} ${jobs === null ? "전부" : `${format(jobs)}개`}`
+const jobsOf = (kind, jobs, bound = "") => (
+  `${{ waiting: "대기 작업", delayed: "지연 작업", dead: "데드 레터" }[kind]} ${jobs === null ? "전부" : `${bound}${format(jobs)}개`}`
 );
 
 export default {
@@ -34,7 +34,11 @@ export default {
 
   // Errors by their code
   errorDetails: "자세히",
-  "error.NO_SERVER": "웹 UI가 종료되었습니다. 명령을 다시 실행하고, 출력되는 주소를 여세요.",
+  "error.NO_SERVER": (isChange) => (
+    isChange
+      ? "웹 UI가 응답하지 않아 변경이 적용되었는지 알 수 없습니다. 다시 시도하기 전에 먼저 확인하세요."
+      : "웹 UI가 응답하지 않습니다. 종료되었다면 명령을 다시 실행하고, 출력되는 주소를 여세요."
+  ),
   "error.NO_RESPONSE": (isChange) => (
     `클러스터가 응답하지 않습니다. 노드가 실행 중인지 확인하세요.${isChange ? " 변경이 적용되었는지는 알 수 없습니다." : ""}`
   ),
@@ -71,6 +75,7 @@ export default {
   source: "출처",
   state: "상태",
   size: "크기",
+  date: "날짜",
   time: "시각",
 
   // Nodes
@@ -190,7 +195,13 @@ export default {
   partitionsNotRead: (indexes) => `일부 레코드가 빠져 있습니다. 파티션 ${indexes.join(", ")}의 리더가 응답하지 않습니다.`,
   noRecords: "여기에는 레코드가 없습니다.",
   waiting: "새 레코드를 기다리는 중 …",
-  tailing: "새 레코드는 맨 위에 표시됩니다.",
+  tailing: "새 레코드는 맨 위에 표시됩니다. 트랜잭션이 열려 있으면 끝날 때까지 기다리고, 중단된 레코드는 표시하지 않습니다.",
+  refresh: "새로 고침",
+  topicHasChanged: "이 목록을 읽은 뒤에 토픽이 바뀌었습니다.",
+  "transaction.aborted": "중단됨",
+  "transaction.open": "대기 중",
+  "transactionMeaning.aborted": "트랜잭션이 중단되었습니다. read_committed 컨슈머는 이 레코드를 건너뜁니다.",
+  "transactionMeaning.open": "열린 트랜잭션 안이나 그 뒤에 있는 레코드입니다. read_committed 컨슈머는 트랜잭션이 끝날 때까지 기다립니다.",
   skipped: (skipped) => (
     `너무 빨라서 모두 표시할 수 없습니다. 레코드 ${format(skipped)}개를 건너뛰었습니다. “표시할 위치”에서 다른 항목을 고르면 모두 볼 수 있습니다.`
   ),
@@ -306,9 +317,15 @@ export default {
   "purge.delayed": "지연 작업 비우기",
   "purge.dead": "데드 레터 비우기",
   purgeQuestion: (kind, jobs) => `${jobsOf(kind, jobs)}를 삭제할까요?`,
+  purgeRetries: (jobs, mayBeMore) => `그중 ${mayBeMore ? "적어도 " : ""}${format(jobs)}개는 실패한 뒤 재시도를 기다리는 작업입니다.`,
+  mayCountCancelled: "큐가 너무 길어서 취소된 작업을 모두 찾지는 못했습니다. 이 수치에 일부가 포함되어 있을 수 있습니다.",
   purgeScope: "같은 파티션의 이전 레코드는 처리가 끝난 것까지 모두 삭제됩니다. 삭제되는 전체 레코드:",
-  purgeResult: (kind, jobs) => `${jobsOf(kind, jobs)}를 비웠습니다.`,
-  purgeMissed: (jobs) => `확인하는 동안 워커가 작업 ${format(jobs)}개를 옮겨서 나머지만 삭제했습니다. 남은 작업은 다시 비우세요.`,
+  purgeResult: (kind, jobs, isBound) => `${jobsOf(kind, jobs, isBound ? "최대 " : "")}를 비웠습니다.`,
+  "purgeMissed.waiting": (jobs) => `그사이에 워커가 작업 ${format(jobs)}개를 가져갔습니다.`,
+  "purgeMissed.delayed": (jobs) => `그사이에 워커가 작업 ${format(jobs)}개를 옮겼습니다. 다시 비우세요.`,
+  "purgeMissed.dead": (letters) => `그사이에 데드 레터 ${format(letters)}개가 다시 보내기 등으로 큐에서 빠졌습니다.`,
+  purgeCountsFetched: "이 수에는 워커가 이미 가져간 작업이 포함되며, 그 작업은 그대로 실행됩니다.",
+  purgeNeedsPause: "비우는 동안 워커가 작업을 시작하지 않게 하려면 먼저 큐를 일시 정지하세요.",
   behindTransaction: (count) => (
     `“대기”에는 열린 트랜잭션 안이나 그 뒤에 있는 레코드 ${format(count)}개가 포함됩니다. 트랜잭션이 끝날 때까지 목록과 검색에는 나오지 않습니다.`
   ),
@@ -364,6 +381,8 @@ export default {
   groupHasOffsetsIn: (topics) => `오프셋이 있는 토픽: ${topics}`,
   groupDeleted: (group) => `${group} 그룹을 삭제했습니다.`,
   deletedUnread: (count) => `읽기 전에 삭제됨: ${format(count)}개`,
+  withoutCommit: (count) => `커밋 없는 레코드 ${format(count)}개`,
+  noCommit: "커밋 없음",
   member: "멤버",
   members: "멤버",
   noMembers: "지금 실행 중인 컨슈머가 없습니다.",

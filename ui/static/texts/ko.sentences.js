@@ -208,15 +208,16 @@ export default {
   "dynamic default broker config": "모든 노드에서 변경됨",
 
   // Errors by their code, for sentences that are not in this list. The first one stands for all other codes.
+  // A text must fit every cause of its code.
   "UNKNOWN_SERVER_ERROR": "요청을 처리하지 못했습니다. 원인은 “자세히”에 영어로 나와 있습니다.",
-  "INVALID_TOPIC_EXCEPTION": "쓸 수 없는 토픽 이름입니다. 영문자, 숫자, '.', '_', '-'만 249자까지 쓸 수 있습니다.",
+  "INVALID_TOPIC_EXCEPTION": "쓸 수 없는 토픽 이름입니다. 이유는 “자세히”에 영어로 나와 있습니다.",
   "TOPIC_ALREADY_EXISTS": "같은 이름의 토픽이 이미 있습니다. 다른 이름을 쓰세요.",
   "UNKNOWN_TOPIC_OR_PARTITION": "클러스터에 이 토픽이나 파티션이 없습니다.",
   "INVALID_PARTITIONS": "클러스터가 허용하지 않는 파티션 수입니다. 더 작은 수를 입력하세요.",
   "INVALID_REPLICATION_FACTOR": "복제본 수는 실행 중인 노드 수보다 많을 수 없습니다.",
   "INVALID_CONFIG": "이 설정에 쓸 수 없는 값입니다. 허용되는 값은 “자세히”를 참고하세요.",
-  "INVALID_RECORD": "토픽이 이 레코드를 받지 않습니다. 컴팩션 토픽의 레코드에는 키가 있어야 합니다.",
-  "POLICY_VIOLATION": "설정이 이 변경을 허용하지 않습니다. 토픽을 비우려면 cleanup.policy에 delete가 있어야 합니다.",
+  "INVALID_RECORD": "토픽이 이 레코드를 받지 않습니다. 컴팩션 토픽이라면 키가 있어야 합니다.",
+  "POLICY_VIOLATION": "클러스터의 한도나 정책이 이 변경을 허용하지 않습니다. 이유는 “자세히”에 영어로 나와 있습니다.",
   "NOT_ENOUGH_REPLICAS": "동기화된 복제본이 부족합니다. 멈춘 노드를 시작하세요.",
   "LEADER_NOT_AVAILABLE": "리더가 없는 파티션이 있습니다. 멈춘 노드를 시작하세요.",
   "BROKER_NOT_AVAILABLE": "클러스터에 이 노드가 없거나, 노드가 실행 중이 아닙니다.",
@@ -226,7 +227,27 @@ export default {
   "SASL_AUTHENTICATION_FAILED": "클러스터에 로그인하지 못했습니다. 웹 UI의 클라이언트 설정을 확인하세요.",
   "{}_AUTHORIZATION_FAILED": "웹 UI의 사용자에게 필요한 권한이 없습니다({1}).",
 
+  // Refusals of a new topic
+  "invalid topic name '{}': use only ASCII letters, digits, '.', '_' and '-'":
+    "쓸 수 없는 토픽 이름입니다: {1}. 영문자, 숫자, '.', '_', '-'만 쓸 수 있습니다",
+  "a topic name can have at most {} characters, not {}": "토픽 이름은 {1}자까지 쓸 수 있습니다",
+  "topic '{}' collides with '{}': '.' and '_' count as the same character":
+    "{1} 토픽은 기존 {2} 토픽과 이름이 충돌합니다. '.'과 '_'는 같은 문자로 취급됩니다",
+  "topic '{}' collides with '{}': file names on this disk ignore case, so both would have the same directory":
+    "{1} 토픽은 기존 {2} 토픽과 이름이 충돌합니다. 이 디스크는 파일 이름의 대소문자를 구분하지 않습니다",
+  "a topic can have at most {} partitions, not {}": "토픽 하나에는 파티션을 {1}개까지만 만들 수 있습니다",
+  "broker {} would have {} replicas, but its limit of open files allows only {}: raise that limit (ulimit -n) and restart the broker, or use fewer partitions":
+    "브로커 {1}의 복제본이 {2}개가 되는데, 열 수 있는 파일 수의 한도로는 {3}개까지만 가능합니다. 한도(ulimit -n)를 높이고 브로커를 다시 시작하거나, 파티션 수를 줄이세요",
+  "'{}' is an internal topic, which the cluster creates when it needs it":
+    "{1}은/는 내부 토픽입니다. 필요할 때 클러스터가 직접 만듭니다",
+
   // Refusals of the web UI
+  "topic '{}' is only compacted: to delete its records, add delete to its cleanup.policy":
+    "{1} 토픽은 컴팩션만 합니다. 레코드를 삭제하려면 cleanup.policy에 delete를 추가하세요",
+  "the offsets of group '{}' have changed in the meantime, so it was not deleted":
+    "{1} 그룹의 오프셋이 그사이에 바뀌었습니다. 그래서 그룹을 삭제하지 않았습니다",
+  "without the records of '{}', dead letters could be resent twice; delete the topic '{}' first":
+    "{1} 토픽의 레코드가 없으면 데드 레터를 두 번 보낼 수 있습니다. 먼저 {2} 토픽을 삭제하세요",
   "reading needs the token: open the URL that the command printed": "읽으려면 토큰이 필요합니다. 명령이 마지막으로 출력한 URL 전체를 여세요",
   "topic '{}' has no partition {}": "{1} 토픽에는 파티션 {2}이/가 없습니다",
   "topic '{}' was deleted and created again, so nothing was changed":
@@ -250,6 +271,8 @@ export default {
   "a retention limit on topic {} deletes jobs that have not run yet; to keep them, set {}=-1":
     "{1} 토픽에 보존 한도를 두면 아직 실행되지 않은 작업이 삭제됩니다. 작업을 유지하려면 {2}=-1로 설정하세요",
   "the cluster has no group '{}'": "클러스터에 {1} 그룹이 없습니다",
+  "the cluster has no node {}": "클러스터에 노드 {1}이/가 없습니다",
+  "cannot tell which records were aborted: {error}": "어떤 레코드의 트랜잭션이 중단되었는지 알 수 없습니다: {1}",
   "the cluster has no topic '{}'": "클러스터에 {1} 토픽이 없습니다",
   "reading topic '{}' timed out after {} s": "{1} 토픽을 {2}초 안에 읽지 못했습니다",
   "cannot read topic '{}': no leader of the selected partitions responds":

@@ -20,7 +20,7 @@ export function groupTable(app) {
     { title: "name", value: (row) => row.group_id, cell: (row) => nameLink("groups", row.group_id) },
     { title: "type", value: (row) => row.type, cell: (row) => groupType(row.type) },
     { title: "state", value: (row) => row.state, cell: (row) => groupState(row.state) },
-    numberColumn("lagOfGroup", "lag"),
+    numberColumn("lagOfGroup", "lag", { cell: lagOf }),
   ], app.redraw, (row) => row.group_id);
   return (rows) => h("div", { class: "names" }, table.render(rows, (row) => row.group_id));
 }
@@ -80,14 +80,12 @@ export class GroupView {
       { title: "partition", value: nameOf, cell: (row) => nameLink("topics", row.topic, nameOf(row)) },
       ...columns,
       numberColumn("end", "end", { isMinor: true }),
-      numberColumn("lag", "lag", {
-        cell: (row) => [number(row.lag), row.deleted > 0 && h("small", { class: "deleted quiet" }, t("deletedUnread", row.deleted))],
-      }),
+      numberColumn("lag", "lag", { cell: lagOf }),
     ], app.redraw, (row) => row.topic);
     this.#tables = {
       committed: table(
         { title: "member", isMinor: true, cell: (row) => ownersOf(this.#group, row) || "–" },
-        numberColumn("committed", "offset"),
+        numberColumn("committed", "offset", { cell: (row) => (row.offset === null ? t("noCommit") : number(row.offset)) }),
       ),
       share: table(
         { title: "members", isNumber: true, isMinor: true, cell: (row) => number(row.member_ids.length) },
@@ -135,7 +133,6 @@ export class GroupView {
   }
 
   #statePart(group) {
-    const lags = group.partitions.map((row) => row.lag).filter((lag) => lag !== null);
     const windows = group.partitions.filter((row) => row.window?.runs.length).slice(0, MAX_WINDOWS);
     return [
       group.type && h("p", { class: "lead" },
@@ -143,7 +140,7 @@ export class GroupView {
       h("p", null, groupState(group.state)),
       facts(
         [t("type"), groupType(group.type) ?? "–"],
-        [t("lag"), lags.length ? t("recordCount", lags.reduce((sum, lag) => sum + lag)) : "–"],
+        [t("lag"), lagOf(group, (lag) => t("recordCount", lag))],
         [t("members"), number(group.state && group.members.length)],
         [t("assignor"), group.assignor || "–"],
         ...(group.epoch === null ? [] : [
@@ -169,13 +166,15 @@ export class GroupView {
   }
 
   #delete(group) {
-    const topics = topicsOf(group);
+    const partitions = group.partitions.filter((row) => row.offset !== null)
+      .map(({ topic, partition, offset }) => ({ topic, partition, before: offset }));
+    const topics = topicsOf({ partitions });
     return {
       question: t("deleteGroupQuestion", this.#id),
       notes: [topics.length > 0 && wrappable(t("groupHasOffsetsIn", topics.join(", ")))],
       action: t("delete"),
       submit: async () => {
-        await send("DELETE", path`/api/groups/${this.#id}`);
+        await send("DELETE", path`/api/groups/${this.#id}`, { partitions });
         return { done: t("groupDeleted", this.#id), goTo: "#/groups" };
       },
     };
@@ -216,6 +215,12 @@ export class GroupView {
       },
     };
   }
+}
+
+/** The lag of a group or of one of its partitions, above the records that it leaves out. */
+function lagOf({ lag, deleted, without_commit: withoutCommit }, format = number) {
+  const aside = (name, records) => records > 0 && h("small", { class: "aside quiet" }, t(name, records));
+  return [lag === null ? "–" : format(lag), aside("deletedUnread", deleted), aside("withoutCommit", withoutCommit)];
 }
 
 function topicsOf({ partitions }) {

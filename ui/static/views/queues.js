@@ -146,6 +146,7 @@ export class QueueView {
         [t("jobs.dead"), dead(queue)],
       ),
       queue.behind_transaction > 0 && h("p", { key: "transaction" }, state("warning", t("behindTransaction", queue.behind_transaction))),
+      queue.may_count_cancelled && h("p", { key: "cancelled" }, state("warning", t("mayCountCancelled"))),
       h("div", { class: "places" }, facts(
         [t("topics"), topicLinks(queue.topics)],
         [t("queueGroup"), queue.group_type
@@ -262,6 +263,7 @@ export class QueueView {
     return {
       question: t("purgeQuestion", kind, counts[kind]),
       notes: [
+        plan.retries > 0 && state("warning", t("purgeRetries", plan.retries, this.#queue.may_have_more_retries)),
         t("purgeScope"),
         ...deletedRecords(deletions),
         ...[
@@ -272,12 +274,21 @@ export class QueueView {
       ],
       action: t("delete"),
       submit: async () => {
-        const deleted = (await this.#send("purge", { deletions })).counts[kind];
-        const moved = counts[kind] - deleted;
+        const result = await this.#send("purge", { deletions });
         this.#search.repeat();
-        return moved > 0 ? { warnings: [t("purgeMissed", moved)] } : { done: t("purgeResult", kind, deleted) };
+        return this.#purged(kind, counts[kind], result);
       },
     };
+  }
+
+  /** The result of a purge, whose question has counted `planned` jobs. */
+  #purged(kind, planned, { counts, may_be_fetched: mayBeFetched }) {
+    const taken = counts[kind] === null ? 0 : planned - counts[kind];
+    const needsPause = this.#queue.is_task_queue && !this.#queue.is_paused && kind !== "dead" && (mayBeFetched || taken > 0);
+    const warning = [
+      taken > 0 && t(`purgeMissed.${kind}`, taken), mayBeFetched && t("purgeCountsFetched"), needsPause && t("purgeNeedsPause"),
+    ].filter(Boolean).join(" ");
+    return { done: t("purgeResult", kind, counts[kind], mayBeFetched), warnings: warning ? [warning] : [] };
   }
 }
 

@@ -11,6 +11,7 @@ import { Resender } from "../records/resend.js";
 const MAX_TAIL_ROWS = 200;
 const REDRAW_MS = 250;
 const POSITIONS = ["newest", "beginning", "offset", "time", "tail"];
+const MIDNIGHT = "00:00:00";
 /** The choices that the address leaves out; `time` is in ms since 1970. */
 const FORM = { position: "newest", partition: "", offset: "", time: "", filter: "" };
 
@@ -28,12 +29,14 @@ export class RecordsPart {
   #source = null;
   #tail = [];
   #skipped = 0;
+  /** The offset after the last new record of each partition, as in "0:120,1:80". */
+  #position = null;
   #timer = null;
 
   constructor(topic, app) {
     this.#topic = topic;
     this.#app = app;
-    this.#resender = new Resender(topic, app, () => this.#page && this.#read(this.#link));
+    this.#resender = new Resender(topic, app, () => this.#refresh());
     this.#list = new RecordList(app.redraw, this.#resender);
     this.#follow(this.#form.position === "tail");
   }
@@ -50,12 +53,19 @@ export class RecordsPart {
     if (!this.#source) this.#read();
   }
 
-  render(partitions) {
+  /** Drop all that was read, because the topic was deleted and created again with these partitions. */
+  startOver(partitions) {
+    this.#rows = [];
+    this.#follow(this.#form.position === "tail", partitions.map(({ index }) => `${index}:0`).join());
+  }
+
+  render({ partitions }) {
     const page = this.#page;
     // The previous rows stay until the first answer, and so does the scroll position.
     if (!page) this.#rows = this.#matching(this.#tail);
     else if (page.partitions || !page.isReading) this.#rows = page.rows(this.#form.position === "newest");
-    const rows = this.#rows;
+    // Retention or a client may have deleted records since they were read.
+    const rows = this.#rows.filter((row) => row.offset >= (partitions[row.partition]?.start_offset ?? 0));
     const error = page ? page.error : this.#error;
     const silent = page?.silentOf(partitions.map(({ index }) => index)) ?? [];
     const whyEmpty = !rows.length && this.#whyEmpty(silent);
@@ -65,7 +75,13 @@ export class RecordsPart {
         error && !this.#app.error && errorState(error),
         silent.length > 0 && state("warning", t("partitionsNotRead", silent)),
         this.#skipped > 0 && state("warning", t("skipped", this.#skipped))),
-      page ? this.#pager(rows) : h("p", { class: "quiet" }, t("tailing")),
+      h("div", { class: "bar between" },
+        h("div", { class: "pager" },
+          page && this.#pager(),
+          h("button", { key: "refresh", onclick: () => this.#refresh() }, t("refresh")),
+          h("span", { key: "age", role: "status", class: !page && "quiet" },
+            page ? page.isBehind(partitions) && state("warning", t("topicHasChanged")) : t("tailing"))),
+        page && rows.some((row) => row.dead_letter) && this.#resender.allButton()),
       this.#list.render(rows, Boolean(page?.isReading)),
       whyEmpty && h("p", { class: "quiet" }, t(whyEmpty)),
     ];
@@ -74,20 +90,24 @@ export class RecordsPart {
   #controls(partitions) {
     const form = this.#form;
     const change = (name) => (event) => {
-      const { value } = event.target;
-      form[name] = name === "time" && value ? String(new Date(value).getTime()) : value;
+      form[name] = name === "time" ? timeIn(event.target.form.elements) ?? form.time : event.target.value;
       putInAddress(form);
       if (name === "position") this.#follow(form.position === "tail");
       else if (!this.#source) this.#read();
       this.#app.redraw();
     };
+    const [day, clock] = localTime(form.time).split("T");
     return h("form", { class: "bar", onsubmit: (event) => event.preventDefault() },
       h("label", null, t("from"),
         select({ onchange: change("position") }, POSITIONS.map((name) => [name, t(name)]), form.position)),
       form.position === "offset" && h("label", { key: "offset" }, t("offset"),
         h("input", { type: "number", min: 0, class: "short", value: form.offset, onchange: change("offset") })),
-      form.position === "time" && h("label", { key: "time" }, t("time"),
-        h("input", { type: "datetime-local", step: 1, value: localTime(form.time), onchange: change("time") })),
+      // Two fields, because one for both has no value until its last part is filled in.
+      form.position === "time" && [
+        h("label", { key: "day" }, t("date"), h("input", { type: "date", name: "day", value: day, onchange: change("time") })),
+        h("label", { key: "clock" }, t("time"),
+          h("input", { type: "time", name: "clock", step: 1, value: clock ?? MIDNIGHT, onchange: change("time") })),
+      ],
       h("label", { key: "partition" }, t("partition"), select({ onchange: change("partition") }, [
         ["", t(form.position === "offset" ? "first" : "all")],
         ...partitions.map(({ index }) => [index, index]),
@@ -96,7 +116,7 @@ export class RecordsPart {
         h("input", { type: "search", value: form.filter, onchange: change("filter") })));
   }
 
-  #pager(rows) {
+  #pager() {
     const page = this.#page;
     const turn = (link, name) => (
       h("button", {
@@ -105,10 +125,8 @@ export class RecordsPart {
         onclick: () => this.#turn(link),
       }, t(name))
     );
-    return h("div", { class: "bar between" },
-      h("nav", { class: "pager", "aria-label": t("pages") },
-        turn(page.previous, "older"), turn(page.next, "newer"), page.isSearch && this.#progress()),
-      rows.some((row) => row.dead_letter) && this.#resender.allButton());
+    return h("nav", { key: "pages", class: "pager", "aria-label": t("pages") },
+      turn(page.previous, "older"), turn(page.next, "newer"), page.isSearch && this.#progress());
   }
 
   #progress() {
@@ -144,6 +162,14 @@ export class RecordsPart {
     return page.isSearch ? "noMatches" : "noRecords";
   }
 
+  /** Read the same page again, or the new records from the oldest one that is shown. */
+  #refresh() {
+    if (this.#page) this.#read(this.#link);
+    // The newest row is first, and the server takes the last offset that is given for a partition.
+    else this.#follow(true, [this.#position, ...this.#tail.map((row) => `${row.partition}:${row.offset}`)].filter(Boolean).join());
+    this.#app.redraw();
+  }
+
   /** Read a page: `link` is the `previous` or `next` of another one. */
   #read(link = this.#begin()) {
     const { partition, filter } = this.#form;
@@ -164,7 +190,7 @@ export class RecordsPart {
     return {};
   }
 
-  #follow(isWanted) {
+  #follow(isWanted, position = null) {
     this.close();
     [this.#page, this.#source, this.#tail, this.#skipped, this.#error] = [null, null, [], 0, null];
     if (!isWanted) {
@@ -172,11 +198,11 @@ export class RecordsPart {
       return;
     }
     const tailPath = path`/api/topics/${this.#topic}/tail`;
-    let position = null;
+    this.#position = position;
     // After an interruption, continue after the last record that has arrived.
-    this.#source = listen(() => (position ? `${tailPath}?from=${position}` : tailPath), {
+    this.#source = listen(() => (this.#position ? `${tailPath}?from=${this.#position}` : tailPath), {
       messages: ({ messages, skipped, problem, next }) => {
-        position = next;
+        this.#position = next;
         this.#tail = [...messages.reverse(), ...this.#tail].slice(0, MAX_TAIL_ROWS);
         this.#skipped += skipped;
         if (problem) this.#error = new Error(problem);
@@ -207,6 +233,12 @@ function formInAddress() {
 function putInAddress(form) {
   const query = String(new URLSearchParams(Object.entries(form).filter(([name, value]) => value !== FORM[name])));
   history.replaceState(null, "", `${location.hash.split("?")[0]}${query && `?${query}`}`);
+}
+
+/** Return the ms since 1970 for the fields with a local date and time; null while the date or its year is incomplete. */
+function timeIn({ day, clock }) {
+  const ms = new Date(`${day.value}T${clock.value || MIDNIGHT}`).getTime();
+  return ms >= 0 ? String(ms) : null;
 }
 
 /** Return ms since 1970 as the value of a field for the local time. */

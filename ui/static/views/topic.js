@@ -43,7 +43,9 @@ export class TopicView {
       this.#groupRows = await poll(path`/api/topics/${this.#name}/groups`);
       return this.#groupRows;
     }
+    const previous = this.#topic;
     this.#topic = await poll(path`/api/topics/${this.#name}`);
+    if (previous && previous.topic_id !== this.#topic.topic_id) this.#records?.startOver(this.#topic.partitions);
     return this.#topic;
   }
 
@@ -86,7 +88,7 @@ export class TopicView {
       ];
     }
     if (this.#part === "configs") return this.#configs(topic.configs);
-    return this.#records.render(topic.partitions);
+    return this.#records.render(topic);
   }
 
   /** Delete the records that the question has counted, and no later ones. */
@@ -106,13 +108,15 @@ export class TopicView {
     };
   }
 
-  #delete({ topic_id: id, delay_topic: delayTopic }) {
+  async #delete({ topic_id: id, delay_topic: delayTopic }) {
+    const url = path`/api/topics/${this.#name}`;
+    await send("DELETE", url, { dry_run: true });
     return {
       question: t("deleteQuestion", this.#name),
       notes: [delayTopic && t("deletesDelayed", delayTopic)],
       action: t("delete"),
       submit: async () => {
-        await send("DELETE", path`/api/topics/${this.#name}`, { topic_id: id });
+        await send("DELETE", url, { topic_id: id });
         return { done: t("topicDeleted", this.#name), goTo: "#/topics" };
       },
     };
