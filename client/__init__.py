@@ -9,6 +9,7 @@ feed                                         the private interface from a worker
 copies                                       writes jobs and dead letters, whatever codec and clock
 errors, record, serializers                  their exceptions and data
 conversion                                   converts typed values to JSON and back
+comparison, core_schemas                     its check that they arrive equal, and its rules
 reading                                      reads a known range of offsets
 finite_consumer                              reads to the end for the commands and the test kit
 node_events                                  merges the recent events of all nodes by time

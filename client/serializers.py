@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
 import msgpack
 
-from .conversion import Conversion
+from .conversion import Conversion, Reading
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -92,7 +92,7 @@ def json_serializer_for(kind: Any, /) -> Callable[[Any], bytes]:
     encode = _conversion_of(kind).encode
 
     def serialize(value: object) -> bytes:
-        return encode(value, "value")[0]
+        return encode(value, "value")
 
     return serialize
 
@@ -106,17 +106,17 @@ def json_deserializer_for(kind: Any, /) -> Callable[[bytes], Any]:
 
     It validates each record, and raises ValueError with the first field that does not fit.
     """
-    decode = _conversion_of(kind).decode
+    decode, reading = _conversion_of(kind).decode, Reading()
 
     def deserialize(data: bytes) -> object:
-        return decode(data, "value")
+        return decode(data, "value", reading)
 
     return deserialize
 
 
 def _conversion_of(kind: object) -> Conversion:
     try:
-        return Conversion(kind)
+        return Conversion(kind, Reading())
     except NameError as error:
         raise TypeError(f"{kind!r} needs the name {error.name!r}: define that first") from None
 

@@ -21,6 +21,7 @@ limits            its attempts, backoff and time limit
 arguments         what JSON can carry
 annotations       which annotations have only JSON's own types
 argument_types    converts the arguments of the others
+unset_fields      which fields of their models were unset
 hooks             what is called for a dead letter
 job_record        a record with its parsed job
 cluster           where a queue finds its brokers

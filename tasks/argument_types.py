@@ -7,30 +7,103 @@
 
 The decision depends only on the annotation, so that senders and workers agree. It is made at the
 first job, because a class may be defined after its task.
+
+For `UUID | str`, JSON alone does not tell a UUID from a string that looks like one. So the member
+`typed` of a job's envelope has a note, which names arguments by their position or keyword:
+
+    converted   a list of the arguments that were not plain JSON
+    unset       for those with unset fields, a tree as in unset_fields
+
+    job                           plain JSON that has the type     a key that no field takes
+    with a note                   stays as it is                   the job waits
+    without a note or an origin   stays as it is                   is ignored
+    with only an origin: 0.12.0   stays if UNCONVERTED lists it    is ignored
 """
 
+import copy
 import inspect
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, TypeVar, cast
 
-from ..client.conversion import Conversion, difference
+from ..client.comparison import difference
+from ..client.conversion import Conversion, Reading, unequal
 from .annotations import is_plain, resolved
-from .arguments import check_argument, is_plain_json
+from .arguments import as_parsed, check_argument, is_plain_json
 from .calling import unfitting_arguments
-from .functions import Parameters, namespaces_of
+from .functions import Parameters, Place, namespaces_of
 from .job import Job
+from .unset_fields import UnsetFields
 
 UNCONVERTED: Final = "minikafka-unconverted"
-"""The member of a job's metadata that lists the arguments that a worker must not convert.
+"""The member of a job's metadata that lists the arguments that 0.12.0 must not convert."""
 
-For `UUID | str`, JSON alone does not tell a UUID from a string that looks like one.
-"""
+_CONVERTED: Final = Reading(takes_all=True, was_plain=False)
+_PLAIN: Final = Reading(takes_all=True, was_plain=True)
+_WITHOUT_NOTE: Final = Reading(was_plain=True)
+_AS_IN_0_12: Final = Reading(is_exact=False)
+_OTHER_TYPE: Final = object()
+_NEEDS_KEYWORD: Final = "a decorator may pass it to another parameter: pass it as a keyword"
+
+_Member = TypeVar("_Member", list[Any], dict[str, Any])
+
+
+class _Type(Conversion):
+    """The annotation of a parameter that needs a conversion."""
+
+    def __init__(self, annotation: Any) -> None:
+        super().__init__(annotation, _CONVERTED)
+        self.unset = UnsetFields(self.field_keys)
+
+    def as_it_is(self, plain: object) -> Any:
+        """Return plain JSON if it already has this type; otherwise _OTHER_TYPE."""
+        try:  # A validator may change its input.
+            found = self.validated(copy.deepcopy(plain))
+        except Exception:  # noqa: BLE001 - a validator may not expect this input
+            return _OTHER_TYPE
+        return found if difference(plain, found) is None else _OTHER_TYPE
+
+    def check_plain(self, value: object, name: str, is_certain: bool) -> bool:
+        """Raise TypeError unless a worker takes plain JSON; return whether UNCONVERTED lists it."""
+        parsed = as_parsed(value)
+        if self.as_it_is(parsed) is not _OTHER_TYPE:
+            try:
+                return difference(parsed, self.convert(parsed, name, _AS_IN_0_12)) is not None
+            except ValueError:
+                return True
+        has_type = parsed != value and self.as_it_is(value) is not _OTHER_TYPE  # with its tuples
+        if not (has_type or is_certain):
+            raise TypeError(f"{name} is not converted, because {_NEEDS_KEYWORD}")
+        try:
+            arrived = self.convert(parsed, name, _PLAIN)
+        except ValueError as error:
+            raise TypeError(str(error)) from None
+        if has_type and (path := difference(value, arrived)) is not None:
+            raise unequal(name + path)
+        return False
+
+    def read(self, value: object, name: str, place: Place, job: Job) -> object:
+        """Return an argument of a job as the task gets it; raises ValueError."""
+        note, key = job.typed, place.key
+        if note is None and job.origin:
+            is_listed = key in _member_of(job.metadata, UNCONVERTED, [])
+            if is_listed and self.as_it_is(value) is not _OTHER_TYPE:
+                return value
+            return self.convert(value, name, _AS_IN_0_12)
+        if note and key in _member_of(note, "converted", []):
+            found = self.convert(value, name, _CONVERTED, job.envelope)
+            self.unset.apply(found, _member_of(note, "unset", {}).get(str(key)))
+            return found
+        if (found := self.as_it_is(value)) is not _OTHER_TYPE:
+            return found
+        if not (place.is_certain or note):  # The sender of a note has checked the position.
+            raise ValueError(f"{name} is not converted, because {_NEEDS_KEYWORD}")
+        return self.convert(value, name, _WITHOUT_NOTE if note is None else _PLAIN, job.envelope)
 
 
 class _Decisions(NamedTuple):
     """What becomes of the arguments, by the names of the parameters."""
 
-    conversions: dict[str, Conversion]
+    conversions: dict[str, _Type]
     reasons: dict[str, str]
     """Why an annotation is of no use."""
     missing_names: list[str]
@@ -56,64 +129,67 @@ class ArgumentTypes:
 
     def to_json(
         self, args: Sequence[object], kwargs: Mapping[str, object], metadata: Mapping[str, object]
-    ) -> tuple[Sequence[object], Mapping[str, object], Mapping[str, object]]:
-        """Return the arguments and metadata of a job; raises TypeError, and names the field."""
+    ) -> tuple[Sequence[object], Mapping[str, object], Mapping[str, object], dict[str, Any] | None]:
+        """Return the arguments, metadata and note of a job; raises TypeError with the field."""
         if UNCONVERTED in metadata:  # A task may pass its own metadata on.
             metadata = {key: each for key, each in metadata.items() if key != UNCONVERTED}
         if not (conversions := self._decided().conversions):
-            return args, kwargs, metadata
+            return args, kwargs, metadata, None
         args, kwargs = list(args), dict(kwargs)
+        note: dict[str, Any] = {"converted": []}
         unconverted: list[int | str] = []
-        for values, key, name, conversion in self._typed(args, kwargs, conversions):
-            value, where = values[key], f"{self._task}(): argument {name}"
+        for values, place, kind in self._typed(args, kwargs, conversions):
+            value, name = values[place.key], f"{self._task}(): argument {_name_of(place)}"
             if not is_plain_json(value):
-                values[key] = conversion.encode(value, where)[1]
-                continue
-            try:
-                arrived = conversion.convert(value, where)
-            except ValueError as error:
-                raise TypeError(str(error)) from None
-            if difference(value, arrived) is not None and conversion.is_instance(value):
-                unconverted.append(key)
-        return args, kwargs, {**metadata, UNCONVERTED: unconverted} if unconverted else metadata
+                values[place.key] = kind.parse(kind.encode(value, name))
+                note["converted"].append(place.key)
+                if unset := kind.unset.note(value):
+                    note.setdefault("unset", {})[str(place.key)] = unset
+            elif kind.check_plain(value, name, place.is_certain):
+                unconverted.append(place.key)
+        if unconverted:
+            metadata = {**metadata, UNCONVERTED: unconverted}
+        return args, kwargs, metadata, note
 
     def from_json(self, job: Job) -> tuple[Sequence[object], Mapping[str, object]]:
         """Return the arguments for the function; raises UnknownTask if they do not fit it."""
         if not (conversions := self._decided().conversions):
             return job.args, job.kwargs
         args, kwargs = list(job.args), dict(job.kwargs)
-        unconverted = job.metadata.get(UNCONVERTED)
-        for values, key, name, conversion in self._typed(args, kwargs, conversions):
-            is_listed = isinstance(unconverted, list) and key in unconverted
-            if is_listed and conversion.is_instance(values[key]):
-                continue
+        for values, place, kind in self._typed(args, kwargs, conversions):
+            name = f"argument {_name_of(place)}"
             try:
-                values[key] = conversion.convert(values[key], f"argument {name}")
+                values[place.key] = kind.read(values[place.key], name, place, job)
             except ValueError as error:
                 raise unfitting_arguments(self._task, error) from None
         return args, kwargs
 
     def explain_refusal(self, args: Sequence[object], kwargs: Mapping[str, object]) -> None:
         """If an argument is not JSON, raise a TypeError that says why it was not converted."""
-        reasons = self._decided().reasons
-        for key, parameter in self._parameters.places(len(args), kwargs):
-            if (reason := reasons.get(parameter.name)) is not None:
-                try:
-                    value = args[key] if isinstance(key, int) else kwargs[key]
-                    check_argument(self._task, _name_of(key, parameter), value)
-                except TypeError as error:
-                    raise TypeError(f"{error}. It was not converted, because {reason}") from None
+        decisions = self._decided()
+        places = {each.key: each for each in self._parameters.places(len(args), kwargs)}
+        for key, value in *enumerate(args), *kwargs.items():
+            place = places.get(key)
+            reason = place and decisions.reasons.get(place.parameter.name)
+            if decisions.conversions and isinstance(key, int) and not (place and place.is_certain):
+                reason = _NEEDS_KEYWORD
+            try:
+                if reason:
+                    name = _name_of(place) if place else str(cast("int", key) + 1)
+                    check_argument(self._task, name, value)
+            except TypeError as error:
+                raise TypeError(f"{error}. It was not converted, because {reason}") from None
 
     def _typed(
-        self, args: list[Any], kwargs: dict[str, Any], conversions: Mapping[str, Conversion]
-    ) -> Iterator[tuple[Any, int | str, str, Conversion]]:
-        """Yield each argument to convert: its list or dict, its key there, and its name."""
-        for key, parameter in self._parameters.places(len(args), kwargs):
-            if (conversion := conversions.get(parameter.name)) is not None:
-                values = args if isinstance(key, int) else kwargs
+        self, args: list[Any], kwargs: dict[str, Any], conversions: Mapping[str, _Type]
+    ) -> Iterator[tuple[Any, Place, _Type]]:
+        """Yield each argument to convert: its list or dict, its place there, and its type."""
+        for place in self._parameters.places(len(args), kwargs):
+            if (kind := conversions.get(place.parameter.name)) is not None:
+                values: Any = args if isinstance(place.key, int) else kwargs
                 # Many programs write `when: date = None`.
-                if parameter.default is not None or cast("Any", values)[key] is not None:
-                    yield values, key, _name_of(key, parameter), conversion
+                if place.parameter.default is not None or values[place.key] is not None:
+                    yield values, place, kind
 
     def _decided(self) -> _Decisions:
         known = self._decisions
@@ -134,7 +210,7 @@ class ArgumentTypes:
                 if is_plain(annotation := resolved(parameter.annotation, self._namespace, local)):
                     found.reasons[name] = "the annotation has only types of JSON"
                 else:
-                    found.conversions[name] = Conversion(annotation)
+                    found.conversions[name] = _Type(annotation)
             except Exception as error:  # noqa: BLE001 - an annotation can be any expression
                 found.reasons[name] = f"the annotation is not usable at run time: {error}"
                 if (
@@ -146,8 +222,15 @@ class ArgumentTypes:
         return found
 
 
-def _name_of(key: int | str, parameter: inspect.Parameter) -> str:
+def _name_of(place: Place) -> str:
     """Return how messages call an argument; one of `*args` has its number, from 1 on."""
+    key, parameter, is_certain = place
     if isinstance(key, str):
         return key
-    return str(key + 1) if parameter.kind is parameter.VAR_POSITIONAL else parameter.name
+    is_named = is_certain and parameter.kind is not parameter.VAR_POSITIONAL
+    return parameter.name if is_named else str(key + 1)
+
+
+def _member_of(members: Mapping[str, Any], name: str, empty: _Member) -> _Member:
+    """Return a list or a dict in a job, which another program may have written wrongly."""
+    return found if isinstance(found := members.get(name), type(empty)) else empty

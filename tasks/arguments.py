@@ -4,7 +4,7 @@ import math
 import re
 from collections.abc import Sequence
 from operator import eq
-from typing import Final, cast
+from typing import Any, Final, cast
 
 MAX_DEPTH: Final = 64
 MAX_INTEGER_BITS: Final = 14_000
@@ -34,6 +34,13 @@ def is_plain_json(value: object, depth: int = MAX_DEPTH) -> bool:
     else:
         return True
     return depth > 0 and all(is_plain_json(each, depth - 1) for each in parts)
+
+
+def as_parsed(value: Any) -> Any:
+    """Return a copy of plain JSON as a worker parses it, with lists in place of tuples."""
+    if (kind := value.__class__) is dict:
+        return {key: as_parsed(each) for key, each in value.items()}
+    return [as_parsed(each) for each in value] if kind is list or kind is tuple else value
 
 
 def _why_not_json(value: object, depth: int) -> str | None:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from traceback import walk_tb
 from types import CodeType
-from typing import Any, Final, cast
+from typing import Any, Final, NamedTuple, cast
 
 from ..client.options.signatures import signature_of
 from ..client.work.handler import is_generator
@@ -23,8 +23,15 @@ A function with `**kwargs` has any number of them.
 _POSITIONAL: Final = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
 _VARIADIC: Final = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
 
-Places = list[tuple[int | str, inspect.Parameter]]
-"""The position or keyword of each argument, with its parameter."""
+
+class Place(NamedTuple):
+    """Where an argument of a call goes."""
+
+    key: int | str
+    """Its position or keyword."""
+    parameter: inspect.Parameter
+    is_certain: bool = True
+    """False if a decorator that supplies an argument would move it to a later parameter."""
 
 
 class Parameters:
@@ -42,7 +49,7 @@ class Parameters:
         self.all = list(self._signature.parameters.values()) if self._signature else []
         self.positional = [each.name for each in self.all if each.kind in _POSITIONAL]
         self._checked: set[tuple[object, ...]] = set()
-        self._places: dict[tuple[object, ...], Places] = {}
+        self._places: dict[tuple[object, ...], list[Place]] = {}
 
     def check(self, task: str, args: Sequence[object], kwargs: Mapping[str, object]) -> None:
         """Raise TypeError if the arguments do not fit the function.
@@ -66,7 +73,7 @@ class Parameters:
         if len(self._checked) < MAX_SHAPES:
             self._checked.add(shape)
 
-    def places(self, count: int, keywords: Collection[str]) -> Places:
+    def places(self, count: int, keywords: Collection[str]) -> list[Place]:
         """Return the parameters that get `count` positional arguments, and these keywords."""
         shape = (count, *keywords)
         if (found := self._places.get(shape)) is None:
@@ -75,15 +82,20 @@ class Parameters:
                 self._places[shape] = found
         return found
 
-    def _find_places(self, count: int, keywords: Collection[str]) -> Places:
+    def _find_places(self, count: int, keywords: Collection[str]) -> list[Place]:
         if (signature := self._signature) is None:
             return []
         try:
             bound = signature.bind(*range(count), **{each: each for each in keywords})
         except TypeError:  # A decorator may add arguments at any position.
-            return [(each.name, each) for each in self.all if each.name in keywords]
+            return [Place(each.name, each) for each in self.all if each.name in keywords]
+        if count < len(self.positional):
+            has_room = self.positional[count] not in keywords
+        else:
+            has_room = any(each.kind is each.VAR_POSITIONAL for each in self.all)
+        may_move = range(len(self.positional) if self._accepts_any and has_room else 0)
         return [
-            (key, parameter)
+            Place(key, parameter, key not in may_move)
             for parameter in self.all
             if (keys := bound.arguments.get(parameter.name)) is not None
             for key in (keys if parameter.kind in _VARIADIC else [keys])

@@ -70,7 +70,7 @@ def hook_jobs(letter: "DeadLetter", hooks: Container[str]) -> list[Job]:
     except InvalidJob:
         return []
     if MARK not in dead.metadata or not dead.task.endswith(hook_name("")):
-        rest = changed(dead, args=[], kwargs={}, metadata={}).envelope.decode()
+        rest = changed(dead, args=[], kwargs={}, metadata={}, typed=None).envelope.decode()
         metadata = {**dead.metadata, MARK: {"error": letter.error, "job": rest}}
         names = [hook_name(dead.task), hook_name(ANY_TASK)]
     elif letter.error.startswith("UnknownTask:") and f"{dead.task!r:.200}" in letter.error:
@@ -99,6 +99,7 @@ def hook_arguments(job: Job) -> tuple[Job, str]:
     match metadata.pop(MARK, None):
         case {"error": str(error), "job": str(rest)}:
             dead = Job.parse(rest.encode())
-            return changed(dead, args=job.args, kwargs=job.kwargs, metadata=metadata), error
+            arguments = {"args": job.args, "kwargs": job.kwargs, "typed": job.typed}
+            return changed(dead, **arguments, metadata=metadata), error
         case _:
             raise InvalidJob(f"the job of a hook needs the metadata {MARK!r}")

@@ -203,9 +203,9 @@ class Task(Generic[P, R]):
 
     def _job(self, args: Sequence[object], kwargs: Mapping[str, object]) -> Job:
         self._parameters.check(self.name, args, kwargs)
-        metadata, types = self._metadata, self._types
+        metadata, types, note = self._metadata, self._types, None
         if types is not None and types.may_convert:
-            args, kwargs, metadata = types.to_json(args, kwargs, metadata)
+            args, kwargs, metadata, note = types.to_json(args, kwargs, metadata)
         try:
             job = Job.create(
                 self._name,
@@ -215,6 +215,7 @@ class Task(Generic[P, R]):
                 metadata=metadata,
                 names=self._parameters.positional,
                 origin=self.origin,
+                typed=note,
             )
         except TypeError:
             if types is not None:

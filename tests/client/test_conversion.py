@@ -2,18 +2,25 @@
 
 import json
 import math
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Set
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from decimal import Decimal
-from typing import Annotated, Any
+from http import HTTPMethod
+from typing import Annotated, Any, Generic, TypeVar
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
 from pydantic import (
     AfterValidator,
+    AliasChoices,
+    AliasPath,
+    AwareDatetime,
     BaseModel,
     Field,
+    PlainSerializer,
     SecretStr,
     computed_field,
     create_model,
@@ -22,6 +29,7 @@ from pydantic import (
 
 from minikafka.serializers import json_deserializer_for, json_serializer_for
 
+T = TypeVar("T")
 REPEATED_TIME = datetime(2030, 10, 27, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))
 
 
@@ -81,6 +89,41 @@ class Doubling(BaseModel):
         return 2 * number
 
 
+@dataclass
+class Ranked:
+    rank: int
+    order: Order = field(compare=False)
+
+
+class Account(BaseModel):
+    id: int
+    password: SecretStr
+
+    def __eq__(self, other):
+        return self.id == other.id
+
+    def __hash__(self):
+        return self.id
+
+
+class Unbounded(BaseModel, ser_json_inf_nan="constants"):
+    x: float
+
+
+class Page(BaseModel, Generic[T]):
+    items: list[T] = []
+
+
+class Form(dict):
+    """Shows only the last value of each key, as a QueryDict does."""
+
+    def __getitem__(self, key):
+        return super().__getitem__(key)[-1]
+
+    def items(self):
+        return [(key, self[key]) for key in self]
+
+
 def carried(kind, value):
     return json_deserializer_for(kind)(json_serializer_for(kind)(value))
 
@@ -135,6 +178,16 @@ def with_note():
         (date, datetime(2030, 1, 1), ""),
         (Any, (1, 2), ""),
         (Any, object(), ""),
+        (Ranked, Ranked(1, GiftOrder(uuid4(), Decimal(1))), r"\.order"),
+        (Account, Account(id=1, password="hunter2"), r"\.password"),
+        (set[Account], {Account(id=1, password="hunter2")}, ""),
+        (list[str], [HTTPMethod.GET], r"\[0\]"),
+        (dict[str, int], {HTTPMethod.GET: 1}, ""),
+        (dict[str, list[str]], Form(item=["a", "b"]), ""),
+        (int, True, ""),
+        (Decimal, 0.5, ""),
+        (BaseModel, Private(), ""),
+        (Unbounded, Unbounded(x=math.inf), r"\.x"),
     ],
 )
 def test_a_value_that_would_change_is_refused_with_its_field(kind, value, path):
@@ -154,9 +207,111 @@ def test_a_time_in_the_repeated_hour_keeps_its_instant(fold):
     assert [each.astimezone(UTC) for each in times] == [time.astimezone(UTC)] * 4
 
 
-def test_a_time_in_the_repeated_hour_may_arrive_in_another_zone():
+def test_a_time_that_would_lose_its_offset_is_refused():
     in_utc = Annotated[datetime, AfterValidator(lambda time: time.astimezone(UTC))]
-    assert carried(in_utc, REPEATED_TIME) == datetime(2030, 10, 27, 0, 30, tzinfo=UTC)
+    with pytest.raises(TypeError, match="would not arrive equal"):
+        carried(in_utc, REPEATED_TIME.replace(month=1))
+
+
+@pytest.mark.parametrize(
+    ("kind", "value", "arrived"),
+    [
+        (float, 2, 2.0),
+        (Decimal, 2, Decimal(2)),
+        (dict[str, int], Counter("aa"), {"a": 2}),
+        (dict[UUID, int], defaultdict(int, {UUID(int=1): 2}), {UUID(int=1): 2}),
+        (Set[int], {1}, frozenset({1})),
+        (Page[int], Page(items=[1]), Page[int](items=[1])),
+        (datetime | date, date.max, date.max),
+        (Decimal | float, 0.1, 0.1),
+        (Iterable[date], [date.max], [date.max]),
+    ],
+)
+def test_an_equal_number_or_container_passes(kind, value, arrived):
+    kind = holder(kind)
+    found = carried(kind, kind(value)).part
+    assert (type(found), found) == (type(arrived), arrived)
+
+
+@pytest.mark.parametrize("count", [1, 2])
+@pytest.mark.parametrize(
+    ("options", "key"),
+    [
+        ({"serialization_alias": "Count"}, "count"),
+        ({"serialization_alias": "Count", "validation_alias": "N"}, "count"),
+        ({"serialization_alias": "Count", "validation_alias": AliasPath("Count", 0)}, "count"),
+        ({"serialization_alias": "Count", "validation_alias": AliasChoices("N", "Count")}, "Count"),
+        ({"alias": "Count"}, "Count"),
+    ],
+)
+def test_a_field_has_its_alias_only_if_the_type_reads_it(options, key, count):
+    inner = create_model("Inner", count=(int, Field(1, **options)), id=(int, Field(0, alias="ID")))
+    value = inner().model_copy(update={"count": count})
+    data = json_serializer_for(list[inner])([value])
+    assert json.loads(data) == [{key: count, "ID": 0}]
+
+
+def test_a_class_that_reads_no_aliases_is_written_by_name():
+    class Named(BaseModel, validate_by_alias=False):
+        count: int = Field(1, alias="Count")
+
+    assert json_serializer_for(Named)(Named()) == b'{"count":1}'
+
+
+def test_a_record_has_all_fields_and_its_reader_ignores_unknown_ones():
+    assert json_serializer_for(Page[int])(Page[int]()) == b'{"items":[]}'
+    assert json_deserializer_for(Page[int])(b'{"items":[1],"new":2}').items == [1]
+
+
+@pytest.mark.parametrize("text", ["1234.123456789012345678", "4.50", "1E+400", "1E-400", "9" * 40])
+@pytest.mark.parametrize("is_strict", [False, True])
+def test_a_decimal_gets_every_digit_of_a_number(text, is_strict):
+    model = create_model("Model", __config__={"strict": is_strict}, amount=Decimal, weight=float)
+    data = f'[{{"weight": 0.25, "amount": {text}}}]'.encode()
+    [found] = json_deserializer_for(list[model])(data)
+    assert (str(found.amount), found.weight) == (text, 0.25)
+
+
+def test_numbers_that_differ_only_beyond_a_float_are_refused():
+    with pytest.raises(ValueError, match=r"^value\[0\] .*too many digits"):
+        json_deserializer_for(list[Decimal])(b"[0.1, 0.10000000000000000001]")
+
+
+@pytest.mark.parametrize("kind", [date, datetime, AwareDatetime])
+@pytest.mark.parametrize("text", ["20240101", "86400", "-86400", "0.0"])
+def test_a_string_of_digits_is_not_a_time(kind, text):
+    with pytest.raises(ValueError, match=r"^value\.part .*begin with a date"):
+        json_deserializer_for(holder(kind))(json.dumps({"part": text}).encode())
+
+
+def test_a_model_with_its_own_init_refuses_the_digits_that_it_would_lose():
+    class Own(BaseModel, strict=True):
+        amount: Decimal = Field(strict=False)
+
+        def __init__(self, **fields):
+            super().__init__(**fields)
+
+    assert json_deserializer_for(Own)(b'{"amount": 4.5}').amount == Decimal("4.5")
+    with pytest.raises(ValueError, match=r"^value\.amount .*too many digits"):
+        json_deserializer_for(Own)(b'{"amount": 1234.123456789012345678}')
+
+
+def test_a_model_that_keeps_the_values_of_enums_may_have_a_member_as_its_default():
+    class Request(BaseModel, use_enum_values=True):
+        method: HTTPMethod = HTTPMethod.GET
+
+    assert repr(carried(Request, Request()).method) == "'GET'"
+
+
+def test_the_configuration_of_a_model_applies_to_what_its_serializers_return():
+    class Blob(BaseModel, ser_json_bytes="hex", val_json_bytes="hex"):
+        data: Annotated[bytes, PlainSerializer(lambda data: data)]
+
+    assert json_serializer_for(Blob)(Blob(data=b"\xff")) == b'{"data":"ff"}'
+
+
+def test_a_number_is_still_a_timestamp():
+    assert json_deserializer_for(datetime)(b"86400") == datetime(1970, 1, 2, tzinfo=UTC)
 
 
 @pytest.mark.parametrize(

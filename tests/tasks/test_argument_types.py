@@ -6,21 +6,24 @@ import pickle
 import subprocess
 import sys
 import typing
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from datetime import date
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from enum import StrEnum
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Annotated, Any, Literal, NewType, NotRequired, TypedDict, TypeVar
 from uuid import UUID
 
 import pytest
 import typing_extensions
-from pydantic import BaseModel, SecretStr
+from pydantic import AliasChoices, BaseModel, BeforeValidator, Field, SecretStr, create_model
 
 from minikafka.tasks import Job, Queue, UnknownTask
 from minikafka.tasks.annotations import is_plain, resolved
+from minikafka.tasks.hooks import hook_arguments, hook_jobs
+from minikafka.tasks.job import repeated
 
 ID = UUID(int=7)
 Json = typing.Union[int, list["Json"], dict[str, "Json"]]  # noqa: UP007
@@ -49,6 +52,33 @@ class Order:
 
 class Login(BaseModel):
     password: SecretStr
+
+
+class Patch(BaseModel, frozen=True):
+    name: str | None = None
+    email: str | None = None
+
+
+class OwnInit(BaseModel):
+    number: int
+
+    def __init__(self, **fields):
+        super().__init__(**{"number": 7} | fields)
+
+
+@dataclass
+class Coded:
+    code: Decimal | str
+    day: datetime | date
+
+
+@dataclass
+class Derived:
+    side: int
+    area: int = field(init=False)
+
+    def __post_init__(self):
+        self.area = self.side**2
 
 
 class Row:
@@ -131,11 +161,131 @@ def test_each_kind_of_parameter_is_converted():
         (UUID | str, str(ID), str(ID)),
         (UUID | str, ID, ID),
         (list[Decimal | str], ["007"], ["007"]),
+        (tuple[Decimal | str], ("007",), ("007",)),
+        (Colour | str, "red", "red"),
+        (str | Colour | None, Colour.RED, Colour.RED),
+        (str | Path, Path("a"), Path("a")),
+        (Annotated[Decimal, BeforeValidator(Decimal)], 7, Decimal(7)),
+        (Iterable[UUID], [ID], [ID]),
+        (Iterable[UUID], (str(ID),), [ID]),
+        (Derived, Derived(2), Derived(2)),
     ],
 )
 def test_plain_json_arrives_converted_unless_it_has_the_type(annotation, value, arrived):
     task = task_for(annotation)
-    assert result_of(task, value) == result_of(task, value=value) == arrived
+    for found in result_of(task, value), result_of(task, value=value):
+        assert (type(found), found) == (type(arrived), arrived)
+
+
+@pytest.mark.parametrize("origin", ["", f"typed:{__name__}"])
+@pytest.mark.parametrize(
+    ("annotation", "value", "arrived"),
+    [
+        (Decimal | str, "007", "007"),
+        (Path | str, "https://example.invalid/a", "https://example.invalid/a"),
+        (datetime | str, "20240101", "20240101"),
+        (list[UUID] | list[str], [ID.hex], [ID.hex]),
+        (Coded, {"code": "007", "day": "2030-01-31"}, Coded("007", date(2030, 1, 31))),
+        (UUID, str(ID), ID),
+    ],
+)
+def test_so_does_that_of_a_sender_without_the_task(annotation, value, arrived, origin):
+    job = Job.create("echo", [value], origin=origin)
+    assert task_for(annotation).queue.call(Job.parse(job.envelope)) == arrived
+
+
+def foreign_job(argument, **members):
+    start = json.dumps({"version": 1, "id": "a", "task": "echo", **members})[:-1]
+    return Job.parse(f'{start}, "args": [{argument}]}}'.encode())
+
+
+def test_a_decimal_gets_every_digit_from_another_language():
+    text = "1234.123456789012345678"
+    assert str(task_for(Decimal).queue.call(foreign_job(text))) == text
+
+
+def test_a_string_of_digits_is_not_a_time():
+    task = task_for(datetime)
+    with pytest.raises(TypeError, match="begin with a date"):
+        task.job("20240101")
+    with pytest.raises(UnknownTask, match="begin with a date"):
+        task.arguments_of(foreign_job('"20240101"'))
+
+
+def test_a_job_of_0_12_keeps_its_meaning():
+    task = task_for(UUID | str)
+    job = functools.partial(foreign_job, f'"{ID}"', origin=task.origin)
+    assert task.queue.call(job()) == ID
+    assert task.queue.call(job(metadata={"minikafka-unconverted": [0]})) == str(ID)
+
+
+def test_the_metadata_has_only_what_a_worker_of_0_12_needs():
+    task = task_for(UUID | str)
+    assert task.job(str(ID)).metadata == {"minikafka-unconverted": [0]}
+    assert task.job(ID).metadata == task.job("seven").metadata == {}
+
+
+@pytest.mark.parametrize("note", [7, {"converted": 0}, {"converted": [0], "unset": {"0": {"": 1}}}])
+def test_a_damaged_note_has_no_effect(note):
+    assert task_for(Patch).queue.call(foreign_job('{"name": "a"}', typed=note)).name == "a"
+
+
+@pytest.mark.parametrize("kind", [Patch, Order, Dated, OwnInit])
+def test_only_a_job_with_a_note_waits_for_a_field(kind):
+    task = task_for(list[kind])
+    known = {"id": str(ID), "total": 1} if kind is Order else {}
+    job = functools.partial(foreign_job, json.dumps([known | {"new": 1}]))
+    assert task.arguments_of(job()) == task.arguments_of(job(origin=task.origin))
+    for note in {"converted": [0]}, {"converted": []}:
+        with pytest.raises(UnknownTask, match=r"value\[0\]\.new would be lost"):
+            task.arguments_of(job(typed=note))
+
+
+@pytest.mark.parametrize("extra", ["ignore", "allow"])
+def test_a_class_that_sets_extra_keeps_its_choice_but_not_for_its_parts(extra):
+    task = task_for(create_model("Outer", __config__={"extra": extra}, part=Patch))
+    found = result_of(task, {"part": {}, "new": 1})
+    assert getattr(found, "new", None) == (1 if extra == "allow" else None)
+    with pytest.raises(TypeError, match=r"value\.part\.new would be lost"):
+        task.job({"part": {"new": 1}})
+
+
+def test_a_model_with_its_own_init_gets_what_that_supplies():
+    assert result_of(task_for(OwnInit), {}).number == 7
+
+
+def test_an_unset_field_arrives_unset_with_the_value_of_the_sender():
+    sent = create_model("Patch", name=(str, ""), tags=(list[str], []), size=(int, 1))(name="Ada")
+    sent.tags.append("new")
+    worker = task_for(create_model("Patch", name=(str, ""), tags=(list[str], []), size=(int, 2)))
+    found = worker.queue.call(Job.parse(task_for(type(sent)).job(sent).envelope))
+    assert (dict(found), found.model_fields_set) == (dict(sent), {"name"})
+
+
+def test_a_renamed_field_that_still_reads_its_old_name_stays_unset():
+    mail = Field(None, validation_alias=AliasChoices("mail", "email"))
+    renamed = create_model("Patch", name=(str, ""), mail=(str | None, mail))
+    found = task_for(renamed).queue.call(task_for(Patch).job(Patch(name="Ada")))
+    assert found.model_dump(exclude_unset=True) == {"name": "Ada"}
+
+
+def test_each_model_of_a_set_keeps_its_unset_fields():
+    sent = {Patch(name=str(n), **({"email": None} if n % 3 else {})) for n in range(40)}
+    found = result_of(task_for(frozenset[Patch]), sent)
+    assert {each.name: each.model_fields_set for each in found} == {
+        each.name: each.model_fields_set for each in sent
+    }
+
+
+def test_a_hook_and_a_tick_keep_the_note():
+    task = task_for(Patch)
+    task.schedule(cron="@daily", args=[Patch(name="Ada")])
+    tick = repeated(task.queue._schedules["echo"].model, "id", datetime.now(UTC))
+    letter = SimpleNamespace(value=tick.envelope, error="", original_partition=0, original_offset=0)
+    [hook_job] = hook_jobs(letter, ["echo.on_dead"])
+    dead, _ = hook_arguments(Job.parse(hook_job.envelope))
+    assert dead.envelope == tick.envelope
+    assert task.arguments_of(dead)[0][0].model_fields_set == {"name"}
 
 
 def test_a_worker_whose_annotation_has_lost_the_plain_type_converts_the_argument():
@@ -154,6 +304,10 @@ def test_the_metadata_of_another_job_does_not_prevent_a_conversion():
         (Order, {"id": str(ID)}, ".total"),
         (list[Login], [Login(password="hunter2")], r"\[0\].password"),
         (Dated, {"day": date.min, "more": 1}, ""),
+        (Dated, {"day": "2030-01-31", "more": 1}, ".more"),
+        (list[Colour | str], [Colour.RED], r"\[0\]"),
+        (BaseModel, Patch(), ""),
+        (BaseModel, {}, ""),
     ],
 )
 def test_a_refusal_names_the_field(annotation, value, path):
@@ -200,6 +354,43 @@ def test_only_keywords_are_converted_if_a_decorator_supplies_an_argument():
     supplied = functools.wraps(find)(lambda *args, **kwargs: find(None, *args, **kwargs))
     task = Queue("typed").task(supplied)
     assert (result_of(task, key=ID), result_of(task, str(ID))) == (ID, str(ID))
+    with pytest.raises(TypeError, match=r"argument 1 .*as a keyword"):
+        task.job(ID)
+
+
+def decorated(function, *supplied):
+    wrapper = functools.wraps(function)(lambda *args, **more: function(*supplied, *args, **more))
+    return Queue("typed").task(name="remind")(wrapper)
+
+
+def remind(database, day: date, attempt: int = 1):
+    return day, attempt
+
+
+def remind_often(database, day: date, *attempts: int):
+    return day, attempts
+
+
+@pytest.mark.parametrize("function", [remind, remind_often])
+def test_plain_json_needs_a_keyword_where_a_decorator_may_move_it(function):
+    task = decorated(function, "database")
+    with pytest.raises(TypeError, match=r"argument 2 .*as a keyword"):
+        task.job("2030-01-31", 0)
+    with pytest.raises(UnknownTask, match="as a keyword"):
+        task.arguments_of(Job.create("remind", ["2030-01-31", 0]))
+
+
+def test_a_decorator_that_supplies_nothing_keeps_working():
+    task, day = decorated(remind), date(2030, 1, 31)
+    assert result_of(task, "database", day) == result_of(task, "", day=str(day)) == (day, 1)
+    assert result_of(task, "", str(day), 2) == result_of(task, "", str(day), attempt=2) == (day, 2)
+
+
+def test_a_new_default_behind_a_decorator_does_not_stop_a_waiting_job():
+    def earlier(database, day: date): ...
+
+    job = decorated(earlier).job("database", "2030-01-31")
+    assert decorated(remind).queue.call(job) == (date(2030, 1, 31), 1)
 
 
 PLAIN_PROGRAM = """

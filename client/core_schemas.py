@@ -1,0 +1,245 @@
+"""Rewrites pydantic's core schema of a type, where its defaults would change or drop a value.
+
+A core schema is a tree of dicts, from which pydantic builds a validator and a serializer. Its
+options at run time apply to all classes alike, so they cannot spare a class that has made its own
+choice. A rule in the tree can, and it depends on the type alone.
+
+This module imports pydantic, so import it only when a type needs it.
+"""
+
+import json
+from collections.abc import Callable, Generator, Iterable, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from decimal import Decimal
+from typing import Any, Final, cast
+
+from pydantic import BaseModel
+from pydantic_core import PydanticCustomError, ValidationError, core_schema
+
+Schema = dict[str, Any]
+Rule = Callable[[Schema, Any], Any]
+"""Gets a node and that of the class around it, and returns the node to use."""
+
+_NUMBERS: Final = ContextVar[Mapping[float, Iterable[str]] | None]("_NUMBERS", default=None)
+"""The texts of the fractional numbers in the JSON that is being read, by their floats."""
+_IS_FOR_INIT: Final = ContextVar("_IS_FOR_INIT", default=False)
+"""True while the input of a model's own `__init__` is checked, which gets numbers as floats."""
+
+_CLASSES: Final = ("model", "dataclass", "typed-dict")
+_FIELDS: Final = ("model-fields", "dataclass-args", "typed-dict")
+_BRANCHES: Final = ("choices", "steps", "definitions", "fields", "serialization")
+_SCALARS: Final = ("str", "int")
+"""The choices of a union that an enum, a UUID or a Decimal can be mistaken for."""
+_UNKNOWN_KEY: Final = ("extra_forbidden", "unexpected_keyword_argument")
+_LOSSES: Final = (*_UNKNOWN_KEY, "time_format", "digits")
+_schemas: Any = core_schema
+
+
+class NeedsSource(BaseException):
+    """A Decimal has got a float, so the validation must be repeated within `numbers_from`.
+
+    This spares all other records a second parser. It is no Exception, which a validator may catch.
+    """
+
+
+@contextmanager
+def numbers_from(source: bytes) -> Generator[None]:
+    """Give each Decimal the digits that its number has in this JSON, during a `with` block."""
+    numbers: dict[float, dict[str, None]] = {}
+
+    def note(text: str) -> None:
+        numbers.setdefault(float(text), {})[text] = None
+
+    json.loads(source, parse_float=note, parse_int=str)
+    token = _NUMBERS.set(numbers)
+    try:
+        yield
+    finally:
+        _NUMBERS.reset(token)
+
+
+def rewritten(node: Any, rule: Rule, owner: Mapping[str, Any] = {}) -> Any:
+    """Return a copy of a schema in which a rule has replaced each node, from the leaves up."""
+    if type(node) in (list, tuple):
+        return cast("Any", type(node))(rewritten(each, rule, owner) for each in node)
+    if not isinstance(node, dict):
+        return node
+    schema = cast("Schema", node)
+    if not isinstance(schema.get("type"), str):  # Fields by their names, or choices by their tags.
+        return {key: rewritten(each, rule, owner) for key, each in schema.items()}
+    owner = schema if schema["type"] in _CLASSES else owner
+    copy = {
+        key: rewritten(each, rule, owner) if key.endswith("schema") or key in _BRANCHES else each
+        for key, each in schema.items()
+        if key != "ref"
+    }
+    return rule(copy, owner) | ({"ref": schema["ref"]} if "ref" in schema else {})
+
+
+def field_keys(schema: Schema) -> dict[type, dict[str, list[str]]]:
+    """Return the keys under which each class reads each field; the first is the one to write."""
+    found: dict[type, dict[str, list[str]]] = {}
+
+    def collect(node: Schema, owner: Schema) -> Schema:
+        if fields := _fields_in(node):
+            keys = {name: _keys_of(name, field, owner) for name, field in fields.items()}
+            found[owner.get("cls", dict)] = keys
+        return node
+
+    rewritten(schema, collect)
+    return found
+
+
+def config_of(schema: Schema, annotation: object) -> Any:
+    """Return the configuration of a type that is a class; None for another type."""
+    found: list[object] = [None]
+
+    def collect(node: Schema, _: Schema) -> Schema:
+        if node.get("cls") is annotation:
+            found.append(node.get("config"))
+        return node
+
+    rewritten(schema, collect)
+    return found[-1]
+
+
+def with_readable_aliases(node: Schema, owner: Schema) -> Schema:
+    """Write a field by its alias only if the class also reads that alias."""
+    for name, field in _fields_in(node).items():
+        field["serialization_alias"] = _keys_of(name, field, owner)[0]
+    return node
+
+
+def without_derived_fields(node: Schema, _: Schema) -> Schema:
+    """Do not write the fields of a dataclass that have `init=False`, which no reader can take."""
+    return node | {"serialization_exclude": True} if node.get("init") is False else node
+
+
+def with_usable_values(node: Schema, _: Schema) -> Any:
+    """Make an `Iterable` a list, which can be read twice, and refuse `BaseModel` itself."""
+    if node["type"] == "model" and node["cls"] is BaseModel:
+        return _schemas.no_info_plain_validator_function(_refuse_base_model)
+    return node | {"type": "list"} if node["type"] == "generator" else node
+
+
+def with_exact_values(node: Schema, _: Schema) -> Any:
+    """Give a Decimal all digits of a number, and do not read a string of digits as a time.
+
+    A tagged union looks at the input, and still passes it on as JSON. A validator function would
+    pass on a Python object, which strict classes and unions treat differently.
+    """
+    if node["type"] == "decimal":
+        exact = _schemas.no_info_before_validator_function(_text_of, node | {"strict": False})
+        return _schemas.tagged_union_schema({"": node, " ": exact}, _decimal_tag)
+    if node["type"] in ("date", "datetime"):
+        return _schemas.tagged_union_schema(
+            {"": node},
+            _time_tag,
+            custom_error_type="time_format",
+            custom_error_message="Input should begin with a date, such as 2030-01-31",
+        )
+    return node
+
+
+def without_unknown_keys(node: Schema, _: Schema) -> Any:
+    """Refuse a key that no field takes, unless the class has chosen what to do with it."""
+    config = node.get("config", {})
+    if node["type"] not in _CLASSES or "extra_fields_behavior" in config:
+        return node
+    node["config"] = config | {"extra_fields_behavior": "forbid"}
+    if node.get("extra_behavior") == "ignore":
+        node["extra_behavior"] = "forbid"
+    return node
+
+
+def with_checked_init(node: Schema, _: Schema) -> Any:
+    """Apply the other rules also to a model with its own `__init__`, which would bypass them."""
+    if not node.get("custom_init"):
+        return node
+    fields = {key: each for key, each in node.items() if key not in ("custom_init", "post_init")}
+    check = _schemas.no_info_wrap_validator_function(_check, fields | {"strict": False})
+    return _schemas.chain_schema([check, node | {"strict": False}])  # Both get a dict.
+
+
+def with_plain_choices_first(node: Schema, _: Schema) -> Any:
+    """Let a string or an integer stay what it is, if a union allows that."""
+    plain = [each | {"strict": True} for each in _choices_in(node) if each["type"] in _SCALARS]
+    return _schemas.union_schema([*plain, node], mode="left_to_right") if plain else node
+
+
+def without_plain_choices(schema: Schema) -> Schema:
+    """Return the schema for a value that, as a whole, is known to be no string or integer."""
+    if schema["type"] in ("definitions", "nullable"):
+        return schema | {"schema": without_plain_choices(schema["schema"])}
+    typed = [each for each in _choices_in(schema) if each["type"] not in _SCALARS]
+    return schema | {"choices": typed} if typed else schema
+
+
+def described(error: ValidationError) -> str:
+    """Return the path of the first field that does not fit, and the reason, but not its value."""
+    errors = error.errors(include_url=False, include_input=False)
+    first = min(errors, key=lambda each: each["type"] not in _LOSSES)
+    # The tags and the labels of the unions that the rules add would mean nothing to a user.
+    steps = [each for each in first["loc"] if str(each).strip() and "union[" not in str(each)]
+    path = "".join(f"[{each}]" if isinstance(each, int) else f".{each}" for each in steps)
+    if first["type"] in _UNKNOWN_KEY:
+        return f"{path} would be lost, because its type has no such field"
+    return f"{path} does not fit its type: {first['msg']}"
+
+
+def _choices_in(node: Schema) -> list[Schema]:
+    """A choice may be a pair of a schema and its label."""
+    choices: list[Any] = node["choices"] if node["type"] == "union" else []
+    return [cast("Schema", each[0] if isinstance(each, tuple) else each) for each in choices]
+
+
+def _fields_in(node: Schema) -> dict[str, Schema]:
+    fields: Any = node["fields"] if node["type"] in _FIELDS else {}
+    return {each["name"]: each for each in fields} if node["type"] == "dataclass-args" else fields
+
+
+def _keys_of(name: str, field: Schema, owner: Schema) -> list[str]:
+    """An alias for reading is a key, a path of keys, or a list of such paths."""
+    alias: Any = field.get("validation_alias", name)
+    paths = [[alias]] if isinstance(alias, str) else [alias] if type(alias[0]) is str else alias
+    reads_aliases = owner.get("config", {}).get("validate_by_alias", True)
+    keys: list[str] = [path[0] for path in paths if len(path) == 1 and reads_aliases]
+    written = field.get("serialization_alias")
+    return [written if written in keys else name, name, *keys]
+
+
+def _decimal_tag(value: object) -> str:
+    return " " if type(value) is float else ""
+
+
+def _time_tag(value: object) -> str | None:
+    return None if type(value) is str and value[4:8:3] != "--" else ""
+
+
+def _text_of(number: float) -> str:
+    """Return the text from which the parser has made a float."""
+    if (numbers := _NUMBERS.get()) is None:
+        raise NeedsSource
+    first, *others = numbers.get(number, [repr(number)])
+    if _IS_FOR_INIT.get():
+        others.append(repr(number))
+    if any(Decimal(each) != Decimal(first) for each in others):
+        raise PydanticCustomError("digits", "Input has too many digits for a number: use a string")
+    return first
+
+
+def _check(value: object, validate: Callable[[object], object]) -> object:
+    token = _IS_FOR_INIT.set(True)
+    try:
+        validate(value)
+    except ValidationError as error:  # `__init__` may supply what is missing.
+        if any(each["type"] in _LOSSES for each in error.errors()):
+            raise
+    finally:
+        _IS_FOR_INIT.reset(token)
+    return value
+
+
+def _refuse_base_model(_: object) -> None:
+    raise PydanticCustomError("base_model", "BaseModel has no fields, so annotate a subclass")
