@@ -1,21 +1,26 @@
-"""A running cluster is upgraded node by node from the previous release, and from no older one."""
+"""A running cluster moves node by node from and to the previous release, and no older one."""
 
+from collections.abc import Mapping
+from contextlib import suppress
 from functools import partial
 
 import pytest
 
-from minikafka import ConfigResource
+from minikafka import ConfigResource, OffsetAndMetadata, TopicPartition
+from minikafka.errors import UnknownTopicOrPartition
 from minikafka.protocol.peer_release import PREVIOUS_RELEASE
 from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing.broker import Broker, BrokerFailed
 
 from ..chaos.cluster_trial import ClusterTrial, is_in_sync
-from ..chaos.transaction_trial import TransactionTrial
+from ..chaos.transaction_trial import MixedTrial, TransactionTrial
 from ..support.agreement import Cluster
 from ..support.releases import RELEASES, environment_of
 from ..support.waiting import block_until, carry_out
 
 TOO_OLD = RELEASES[RELEASES.index(PREVIOUS_RELEASE) - 1]
+GROUPS_PER_STEP = 8
+"""Names that differ in the last digit reach all partitions of `__consumer_offsets`."""
 
 # Clients leave the sockets of failed connections to the garbage collector.
 pytestmark = [pytest.mark.heavy, pytest.mark.filterwarnings("ignore::ResourceWarning")]
@@ -30,10 +35,20 @@ def test_the_previous_release_is_raised_with_each_version():
     assert PREVIOUS_RELEASE in RELEASES[-2:]
 
 
-def test_a_cluster_is_upgraded_node_by_node_under_transactions(previous, tmp_path):
-    with TransactionTrial(tmp_path, environment=previous) as trial:
-        for node_id in trial.cluster.brokers:
-            trial.suffer(partial(upgrade, node_id))
+@pytest.mark.parametrize(
+    "load", [TransactionTrial, pytest.param(MixedTrial, marks=pytest.mark.long)]
+)
+def test_a_cluster_is_upgraded_and_returned_under_load_and_keeps_its_offsets(
+    load, previous, tmp_path
+):
+    with load(tmp_path, environment=previous) as trial:
+        groups = IdleGroups(trial)
+        for step, environment in ("upgraded", {}), ("returned", previous):
+            for node_id in trial.cluster.brokers:
+                groups.commit(f"{step}-{node_id}")
+                trial.suffer(partial(restart, node_id, environment))
+                change_metadata(trial, f"{step}-{node_id}")
+                groups.check()
         assert not trial.finish()
         assert not [*tmp_path.rglob("*-damaged")]
 
@@ -79,14 +94,48 @@ def test_a_cluster_can_skip_a_release_only_if_all_its_nodes_stop(tmp_path):
         assert [each.value for each in cluster.records("orders")] == [b"value"]
 
 
-def upgrade(node_id: int, trial: ClusterTrial) -> None:
-    """Restart a node with this version, and change the metadata of a mixed cluster."""
+class IdleGroups:
+    """Groups that commit only once, so that no later commit can hide a lost offset."""
+
+    def __init__(self, trial: ClusterTrial) -> None:
+        self._trial = trial
+        self._expected: dict[str, dict[TopicPartition, OffsetAndMetadata]] = {}
+        trial.cluster.create_topic("replaced", 1, replicas=3)
+
+    def commit(self, prefix: str) -> None:
+        """Let new groups commit for a topic that stays, and for one that is then replaced."""
+        kept, replaced = TopicPartition(self._trial.topic, 0), TopicPartition("replaced", 0)
+        with AdminClient(bootstrap_servers=self._trial.cluster.bootstrap_servers) as admin:
+            for group in (f"{prefix}-{number}" for number in range(GROUPS_PER_STEP)):
+                offset = OffsetAndMetadata(len(self._expected), group)
+                admin.alter_group_offsets(group, {kept: offset, replaced: offset})
+                self._expected[group] = {kept: offset}
+            with suppress(UnknownTopicOrPartition):  # A retry finds that it is deleted.
+                carry_out(partial(admin.delete_topics, ["replaced"]))
+            # The previous release relies on its tombstones being replicated before a failover.
+            block_until(lambda: self._found(admin) == self._expected)
+        self._trial.cluster.create_topic("replaced", 1, replicas=3)
+
+    def check(self) -> None:
+        """Compare the offsets of all groups, whichever release has stored them."""
+        with AdminClient(bootstrap_servers=self._trial.cluster.bootstrap_servers) as admin:
+            assert self._found(admin) == self._expected
+
+    def _found(self, admin: AdminClient) -> dict[str, object]:
+        return {group: admin.list_group_offsets(group) for group in self._expected}
+
+
+def restart(node_id: int, environment: Mapping[str, str], trial: ClusterTrial) -> None:
+    """Restart a node with the version of this environment."""
     node = trial.cluster.brokers[node_id]
     assert node.stop() == 0
-    node.environment = {}
+    node.environment = environment
     node.start()
     trial.wait_until_in_sync()
-    topic = f"created-{node_id}"
+
+
+def change_metadata(trial: ClusterTrial, topic: str) -> None:
+    """Create and alter a topic, while the nodes may have different versions."""
     trial.cluster.create_topic(topic, 2, replicas=3, configs={"retention.ms": "86400000"})
     with AdminClient(bootstrap_servers=trial.cluster.bootstrap_servers) as admin:
         changes = {ConfigResource.topic(topic): {"cleanup.policy": "compact"}}
