@@ -50,6 +50,7 @@ class Request(NamedTuple):
     """A request that was read to its end."""
 
     method: str
+    """GET also stands for HEAD; the server leaves out the body of that response."""
     target: str
     """The path with its query, as sent."""
     headers: Sequence[tuple[bytes, bytes]]
@@ -212,7 +213,12 @@ class _Messages:
                 self._method = head.method.decode()
             if not isinstance(head, h11.Request) or not head.http_version.startswith(b"1."):
                 raise _Unreadable(HTTPStatus.BAD_REQUEST, "the request is not in HTTP/1.1")
-            request = Request(self._method, head.target.decode(), list(head.headers))
+            method = "GET" if self._method == "HEAD" else self._method
+            request = Request(method, head.target.decode(), list(head.headers))
+            if request.header("content-length") and request.header("transfer-encoding"):
+                # A proxy might take the other one for the end of the request (RFC 9112, 6.1).
+                reason = "the request has both Content-Length and Transfer-Encoding"
+                raise _Unreadable(HTTPStatus.BAD_REQUEST, reason)
             if not self._limits.body_bytes:
                 return request
             self._check_size(int(request.header("content-length") or 0))

@@ -1,4 +1,4 @@
-"""Serves pages that monitoring systems read: GET requests only, one for each connection.
+"""Serves pages that monitoring systems read: GET and HEAD only, once for each connection.
 
 On a loopback address, the server refuses requests with a foreign Host header: a website could
 otherwise let a name of its own point to 127.0.0.1, and read the pages through the browser of a user
@@ -44,8 +44,8 @@ class PageServer(HttpServer):
             reason = "this address only serves requests to localhost"
             return self.refusal(HTTPStatus.FORBIDDEN, reason)
         if request.method != "GET":
-            refusal = self.refusal(HTTPStatus.METHOD_NOT_ALLOWED, "only GET is supported")
-            return refusal._replace(headers=[("Allow", "GET")])
+            refusal = self.refusal(HTTPStatus.METHOD_NOT_ALLOWED, "only GET and HEAD are supported")
+            return refusal._replace(headers=[("Allow", "GET, HEAD")])
         try:
             return await self._get_page(request.target.partition("?")[0])
         except Exception:

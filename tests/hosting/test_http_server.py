@@ -76,6 +76,11 @@ REFUSED = {
     "long body": (PUT + b"Content-Length: 20001\r\nExpect: 100-continue\r\n\r\n", 413, b"20000"),
     "long chunks": (CHUNKED + b"2710\r\n%b\r\n" % (b"x" * 10_000) * 3, 413, b"20000 bytes"),
     "two lengths": (PUT + b"Content-Length: 0\r\nContent-Length: 1\r\n\r\n", 400, b"conflicting"),
+    "length and chunks": (
+        PUT + b"Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+        400,
+        b"both Content-Length and Transfer-Encoding",
+    ),
     "endless length": (PUT + b"Content-Length: %b\r\n\r\n" % (b"9" * 5000), 400, b"(?i)length"),
     "no host": (b"GET / HTTP/1.1\r\n\r\n", 400, b"Host"),
 }

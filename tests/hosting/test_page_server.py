@@ -42,6 +42,11 @@ async def test_a_page_has_its_length_and_ends_the_connection(address):
     assert "Connection: close" in head
 
 
+async def test_head_gets_the_headers_of_the_page_without_its_body(address):
+    status, head, body = await exchange(address, b"HEAD /a HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    assert (status, "Content-Length: 7" in head, body) == (200, True, "")
+
+
 @pytest.mark.parametrize(
     "host", ["localhost", "LocalHost:9404", "127.0.0.1", "127.0.0.1:9404", "[::1]:9404", "[::1]"]
 )
@@ -82,7 +87,7 @@ async def test_other_addresses_are_served_under_any_name():
         (b"POST / HTTP/1.1\r\nHost: localhost\r\n\r\n", 405),
         (b"POST / HTTP/1.0\r\nContent-Length: 5\r\n\r\n", 405),
         (b"GET / HTTP/1.1\r\nHost: localhost\r\nHost: example.org\r\n\r\n", 400),
-        (b"HEAD / HTTP/1.1\r\nHost: localhost\r\n\r\n", 405),
+        (b"HEAD / HTTP/1.1\r\nHost: example.org\r\n\r\n", 403),
         (b"GET /broken HTTP/1.1\r\nHost: localhost\r\n\r\n", 500),
         (b"GET /\r\n\r\n", 400),
         (b"\x00\xff\r\n\r\n", 400),
