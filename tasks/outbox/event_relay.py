@@ -20,6 +20,7 @@ and then holds back its key or its topic.
 
 import contextlib
 import logging
+import math
 import threading
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Final, TypeVar
@@ -43,6 +44,9 @@ from .reports import Reports
 
 LOOK_AGAIN_S: Final = 0.25
 """How long a batch of events waits for the metadata of a topic that was missing before."""
+SHORTEST_PAUSE_S: Final = 0.08
+"""Between two sweeps. It bounds the load on the database, and half of it is the usual delay."""
+PAUSE_PER_IDLE_TIME: Final = 0.1
 
 T = TypeVar("T")
 
@@ -69,6 +73,12 @@ class EventRelay:
         self._undeleted: set[str] = set()
         """The ids of the events that this relay has sent, but whose rows may not be deleted yet."""
         self._stop: threading.Event | None = None
+        self._sent_s = -math.inf
+
+    @property
+    def pause_s(self) -> float:
+        """The longest pause before the next sweep; it grows with the time since the last event."""
+        return max((monotonic_s() - self._sent_s) * PAUSE_PER_IDLE_TIME, SHORTEST_PAUSE_S)
 
     def sweep(self, stop: threading.Event | None = None) -> bool:
         """Send a batch of events, and retry one that was refused; return whether more may wait.
@@ -78,8 +88,8 @@ class EventRelay:
         if self.database.vendor not in TESTED or not self._may_send():
             return False
         self._stop = stop
-        if self._held_back.all:  # A successor would have to find the refused events again.
-            self._lease.renew()
+        if self._held_back.all and not self._lease.is_fresh:
+            self._lease.renew()  # A successor would have to find the refused events again.
         try:
             if (lanes := self._held_back.take_due(monotonic_s())) is not None:
                 self._move(1, lanes)
@@ -100,9 +110,13 @@ class EventRelay:
 
     def _move(self, limit: int, only: Lanes | None) -> bool:
         without = self._held_back.all
-        if not self._store.first(1, without, only) or (sender := self._lead()) is None:
+        sender = self._ready_sender()
+        if sender is None and self._store.first(1, without, only):
+            sender = self._lead()
+        if sender is None:
             return False
-        if not (keys := next(batches(self._store.first(limit, without, only)), None)):
+        entries = self._store.first(limit, without, only)
+        if not (keys := next(batches(entries), None)):
             return False
         rows = self._store.read(keys)
         events = self._sendable(rows, sender, None if only is None else LOOK_AGAIN_S)
@@ -113,7 +127,19 @@ class EventRelay:
                 self.report("the rows of sent events stay", NO_EFFECT, logging.ERROR)
             return False
         self._undeleted.difference_update(each.id for each in events)
-        return True
+        self._sent_s = monotonic_s()
+        return len(keys) < len(entries) or len(entries) == limit
+
+    def _ready_sender(self) -> EventSender | None:
+        """Return the producer if `_lead` has just returned it, which saves two statements.
+
+        That is as safe as a freeze after `_lead`. With undeleted rows, a batch may send nothing,
+        and so would not notice that it is fenced.
+        """
+        sender = self._sender
+        if sender is None or self._undeleted or not self._lease.is_fresh:
+            return None
+        return sender if monotonic_s() < sender.expires_s else None
 
     def _lead(self) -> EventSender | None:
         """Take or renew the sole right to send events (the lease); return a started producer.

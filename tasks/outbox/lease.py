@@ -4,6 +4,7 @@ Clocks only decide when another relay takes over. If it does so too early, event
 keep their order: event_relay explains why.
 """
 
+import math
 from typing import Final
 
 from ...client.work.real_time import monotonic_s
@@ -11,6 +12,8 @@ from .event_store import EventStore
 from .relay import after_us
 
 LEASE_S: Final = 10
+FRESH_S: Final = 1
+"""A lease that was renewed within this time needs no further write to the database."""
 
 
 class Lease:
@@ -27,6 +30,12 @@ class Lease:
         self.held_us = 0
         """The expiry that this relay last wrote, in µs since 1970; 0 without the lease."""
         self._seen_us, self._seen_s = 0, 0.0
+        self._moved_s = -math.inf
+
+    @property
+    def is_fresh(self) -> bool:
+        """Whether this relay has taken or renewed the lease within FRESH_S."""
+        return self.held_us != 0 and monotonic_s() < self._moved_s + FRESH_S
 
     def take(self) -> bool:
         """Take the right to send events if it has expired; return whether this relay has it."""
@@ -47,6 +56,7 @@ class Lease:
             self._store.move_lease(held_us, 0)
 
     def _move(self, held_us: int) -> bool:
-        until_us = max(after_us(LEASE_S), held_us + 1)
+        began_s, until_us = monotonic_s(), max(after_us(LEASE_S), held_us + 1)
         self.held_us = until_us if self._store.move_lease(held_us, until_us) else 0
+        self._moved_s = began_s
         return self.held_us != 0

@@ -61,5 +61,7 @@ def keep_sweeping(relay: Relay | EventRelay, stop: threading.Event) -> None:
                 relay.report("the worker cannot empty the outbox, and keeps trying", error)
                 with contextlib.suppress(Exception):
                     relay.database.close()
-            stop.wait(SWEEP_EVERY_S)
+            # Jobs are sent by the programs that enqueue them, but all events wait for a sweep.
+            pause_s = relay.pause_s if isinstance(relay, EventRelay) else SWEEP_EVERY_S
+            stop.wait(min(pause_s, SWEEP_EVERY_S))
         relay.close()

@@ -19,11 +19,12 @@ from minikafka import ConfigResource, KafkaTimeout, sync
 from minikafka.client.network import network
 from minikafka.client.produce.accumulator import Accumulator
 from minikafka.client.produce.transactional_sender import TransactionalSender
+from minikafka.client.work.real_time import monotonic_s
 from minikafka.django_backend.models import OutboxJob
 from minikafka.tasks import Queue
 from minikafka.tasks.cluster import Overrides
 from minikafka.tasks.outbox import backlog as backlogs
-from minikafka.tasks.outbox import database, event_relay, held_back, lease
+from minikafka.tasks.outbox import database, event_relay, held_back, lease, sweeper
 from minikafka.tasks.outbox.event import MAX_EVENT_BYTES, Event
 from minikafka.tasks.outbox.event_sender import EventSender
 from minikafka.tasks.outbox.event_store import EventStore
@@ -326,13 +327,44 @@ def test_one_relay_has_the_lease_until_it_fails_or_stays_silent(app, relay, monk
         pytest.raises(KafkaTimeout),
     ):
         app.service.new_relay().sweep()
-    assert relay.sweep()
+    relay.sweep()
+    assert app.rows() == []
     app.commit_events(2)
     with closing(app.service.new_relay()) as other:
-        assert not other.sweep()
+        other.sweep()
+        assert len(app.rows()) == 1
         monkeypatch.setattr(lease, "LEASE_S", 0)  # Now the holder's clock seems an hour ahead.
-        assert other.sweep()
+        other.sweep()
     assert app.rows() == []
+
+
+@on_sqlite
+def test_sweeps_follow_the_load_with_few_statements(app, relay, shared_broker, monkeypatch):
+    def statements_of_sweep() -> int:
+        with mock.patch.object(relay.database, "run", wraps=relay.database.run) as run:
+            assert not relay.sweep()
+        return run.call_count
+
+    now_s = monotonic_s()
+    for module in event_relay, lease:
+        monkeypatch.setattr(module, "monotonic_s", lambda: now_s)
+    assert relay.pause_s > sweeper.SWEEP_EVERY_S
+    app.commit_events(0)
+    drain(relay)
+    app.commit_events(1, 2)
+    assert (statements_of_sweep(), statements_of_sweep(), relay.pause_s) == (3, 1, 0.08)
+    now_s += 5
+    assert (statements_of_sweep(), relay.pause_s) == (1, pytest.approx(0.5))
+    app.commit_events(3)
+    assert (statements_of_sweep(), relay.pause_s) == (5, 0.08)
+    assert [int(each.value) for each in shared_broker.records(app.topic)] == [0, 1, 2, 3]
+
+
+@on_sqlite
+def test_a_sweep_says_whether_its_batch_has_left_events_behind(app, relay, monkeypatch):
+    app.commit_events(0, 1, 2)
+    monkeypatch.setattr(event_relay, "batches", lambda found: iter([[e.key for e in found[:2]]]))
+    assert (relay.sweep(), relay.sweep(), app.rows()) == (True, False, [])
 
 
 @both_frameworks

@@ -152,6 +152,7 @@ def test_a_relay_without_events_rests_and_keeps_its_lease_for_refused_ones(may_s
     own = EventRelay(mock.Mock(vendor="sqlite", backend=None), mock.Mock(), lambda: may_send)
     own._lease, own._store = mock.Mock(), mock.Mock(first=lambda *_: [])
     for lane in 1, 2:
+        own._lease.is_fresh = False
         assert own.sweep() is False
         own._held_back.add(lane, False, 0)
     assert own._lease.renew.call_count == may_send
