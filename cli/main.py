@@ -9,6 +9,7 @@ start-up time: a node must not load the client, and this file imports nothing la
 Data goes to stdout, everything else to stderr. failure.py lists the exit statuses.
 """
 
+import atexit
 import errno
 import gc
 import importlib
@@ -193,6 +194,9 @@ def main(arguments: Sequence[str] | None = None, run_node: object = None) -> Non
         leave_first_process()
     elif name in SECTIONS["Topics and records"]:
         gc.set_threshold(OBJECTS_PER_COLLECTION)
+        # Python's last collections would visit every module, for a third of a short command's time.
+        # These commands close their files and clients themselves, and run no code of the user.
+        atexit.register(gc.freeze)
     prepare_streams()
     sys.exit(run(arguments, run_node))
 
