@@ -33,14 +33,17 @@ class in a background loop. Use `with` and `for` instead of `async with` and `as
 All clients of a process share one background loop (`client/blocking/background_loop.py`).
 """
 
-import logging
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Final
 
-from .admin import AdminClient, DeadLetterTopic
-from .background_loop import check_levels_without_lock, log_outside_loop
-from .cluster import Broker, BrokerTopic, Cluster, Partition, Replica, Topic
-from .consumer import Consumer
-from .producer import Producer
-from .share_consumer import ShareConsumer
+from .background_loop import keep_logging_out_of_loop
+
+if TYPE_CHECKING:
+    from .admin import AdminClient, DeadLetterTopic
+    from .cluster import Broker, BrokerTopic, Cluster, Partition, Replica, Topic
+    from .consumer import Consumer
+    from .producer import Producer
+    from .share_consumer import ShareConsumer
 
 __all__ = [
     "AdminClient",
@@ -56,8 +59,23 @@ __all__ = [
     "Topic",
 ]
 
-# All modules that log in the background loop are imported by now.
-for name in list(logging.root.manager.loggerDict):
-    if name == "asyncio" or name.startswith("minikafka.client."):
-        log_outside_loop(logging.getLogger(name))
-        check_levels_without_lock(logging.getLogger(name))
+_MODULES: Final = dict.fromkeys(__all__, "cluster") | {
+    "AdminClient": "admin",
+    "Consumer": "consumer",
+    "DeadLetterTopic": "admin",
+    "Producer": "producer",
+    "ShareConsumer": "share_consumer",
+}
+
+
+def load(name: str) -> Any:
+    """Import one of the classes; a short program would spend half its time on the others."""
+    if name not in _MODULES:
+        raise AttributeError(f"module 'minikafka.sync' has no attribute {name!r}")
+    found = getattr(import_module(f".{_MODULES[name]}", __package__), name)
+    keep_logging_out_of_loop()
+    return found
+
+
+if not TYPE_CHECKING:  # Type checkers would accept any name.
+    __getattr__ = load

@@ -8,6 +8,7 @@ import itertools
 import logging
 import os
 import signal
+import subprocess
 import sys
 import threading
 import traceback
@@ -629,3 +630,29 @@ def test_a_forked_child_can_create_its_own_clients(shared_broker):
     output, errors = finish(start(program, shared_broker))
     sentence = "this client was created before the process forked: create a new one in the child"
     assert (output, errors) == (f"0\n{sentence}\n1\n2\n", "")
+
+
+LOADS_ONE_CLASS = """
+import logging, sys
+before = vars(logging.getLogger("asyncio")) | {"filters": []}
+from minikafka.sync import Producer
+assert vars(logging.getLogger("asyncio")) == before
+assert not {"minikafka.client.consumer", "minikafka.client.admin"} & sys.modules.keys()
+from minikafka.sync import Consumer
+assert len(logging.getLogger("minikafka.client.consume.fetcher").filters) == 1
+assert len(logging.getLogger("minikafka.client.produce.sender").filters) == 1
+"""
+
+
+@pytest.mark.slow
+def test_a_program_loads_only_its_clients_and_keeps_the_logger_of_asyncio():
+    ended = subprocess.run([sys.executable, "-c", LOADS_ONE_CLASS], capture_output=True, text=True)
+    assert (ended.returncode, ended.stderr) == (0, "")
+
+
+def test_an_error_in_the_background_loop_is_logged_in_another_thread(caplog):
+    background_loop().loop.call_soon_threadsafe(int, "no number")
+    block_until(lambda: caplog.records)
+    [record] = caplog.records
+    assert (record.name, record.exc_info[0]) == ("asyncio", ValueError)
+    assert record.threadName == "minikafka logs"
