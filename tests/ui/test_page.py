@@ -589,11 +589,11 @@ def test_the_response_that_is_derived_again_knows_the_acks_of_its_record(scripts
                 epochs: [[1, 0]], logs: {}, records: [{ offset: 3, epoch: 1, isEarly }],
             };
             const steps = stepsBetween(committed, committed);
-            return steps.map(({ kind, values }) => [kind, values.isEarly]);
+            return steps.map(({ kind, values }) => [kind, values.acks]);
         }""",
         is_early,
     )
-    assert steps == [["deliver", is_early]]
+    assert steps == [["deliver", 1 if is_early else "all"]]
 
 
 def test_the_live_picture_explains_a_failover(ui):
@@ -818,6 +818,9 @@ def test_a_record_with_acks_1_is_lost_with_its_leader(ui, cluster):
     page.get_by_label("Speed").select_option("Fast")
     expect(page.locator(".row").filter(has_text="in sync")).to_have_count(2)
     page.get_by_role("button", name="A response comes too early").click()
+    watcher = ui.browser.new_page()  # It has no token.
+    ui.go(watcher, "live/orders/0")
+    watcher.get_by_label("Speed").select_option("Fast")
     write = page.get_by_role("button", name="Freeze, and write with acks=1")
     for count in (1, 2):  # The answer to a follower's last request may still contain the first.
         write.click()
@@ -828,6 +831,8 @@ def test_a_record_with_acks_1_is_lost_with_its_leader(ui, cluster):
         expect(page.get_by_role("button", name="Continue")).to_have_count(count)
     expect(page.get_by_text("Only the failed leader had it, so it is lost.")).to_be_in_viewport()
     expect(page.locator(".ledger")).to_contain_text("lost")
+    expect(watcher.get_by_text("this is how a record is lost")).to_be_visible()
+    watcher.close()
 
 
 def test_a_cut_link_is_a_step(scripts):
@@ -858,7 +863,7 @@ def test_an_election_is_a_step_when_the_new_leader_has_reported_its_records(scri
             const [player, steps] = [new Player(), []];
             const before = {
                 leader: 1, epoch: 1, replicas: [1, 2, 3], isr: [1, 2, 3], down: [], links: [],
-                ends: { 1: 9, 2: 7, 3: 9 }, flushed: 9, watermark: 7,
+                ends: { 1: 9, 2: 7, 3: 9 }, flushed: 9, watermark: 7, epochs: [[1, 0]],
             };
             const elected = { ...before, leader: 2, epoch: 2, ends: {} };
             // Node 2 had fetched record 7, and has appended a new record 8.

@@ -2,12 +2,18 @@
 
 import re
 from collections.abc import Iterator
+from contextlib import contextmanager
+from itertools import permutations
 from random import Random
 
 import pytest
-from playwright.sync_api import Browser
+from playwright.sync_api import Browser, Error, Page
+
+from minikafka import Producer
+from minikafka.docs.website.scenes.simulation import DELAY_S
 
 from .browser import PROGRAM
+from .real_logs import RealLogs
 from .simulated import SimulatedPage, launch, simulate
 
 pytestmark = [
@@ -42,6 +48,61 @@ RECORDER = """
     }).observe(document, { subtree: true, childList: true, characterData: true, attributes: true });
 """
 """Notes the first showing of each step, and each later one that differs."""
+CROSSED = """() => {
+    const line = document.querySelector(".watermark line");
+    const { x, top, bottom } = line.getBoundingClientRect();
+    const dashes = line.getAttribute("stroke-dasharray") ?? `${bottom - top} 0`;
+    const [dash, gap] = dashes.split(" ").map(Number);
+    if (x < document.querySelector(".picture").getBoundingClientRect().left) return ["outside"];
+    return [...document.querySelectorAll(".row .label, .row button")].filter((each) => {
+        const box = each.getBoundingClientRect();
+        const y = (box.top + box.bottom) / 2 - top;
+        const isBeside = x > box.right || (gap && x < box.left);
+        return !isBeside && y > 0 && y % (dash + gap) < dash;
+    }).map((each) => each.textContent);
+}"""
+"""The names and buttons that the line crosses, or that are right of a solid line."""
+READERS = """async () => {
+    const { server } = await import("./static/api.js");
+    const { create } = await import("./static/dom.js");
+    const { Readers } = await import("./static/live/readers.js");
+    const [readers, marked] = [new Readers("orders", 0, () => {}), []];
+    const row = { offset: 0, end: 0, lag: 0, member_ids: [] };
+    const group = { group_id: "billing", members: [], partitions: [row] };
+    for (const [ok, value] of [[true, [group]], [false, { error: "no answer" }]]) {
+        server.fetch = async () => ({ ok, text: async () => JSON.stringify(value) });
+        await readers.update();
+        marked.push(create(readers.render()).textContent.includes("last known"));
+    }
+    return marked;
+}"""
+STEPS = """async ([before, ...others]) => {
+    const { Player } = await import("./static/live/player.js");
+    const { Layout, picture } = await import("./static/live/picture.js");
+    const { create } = await import("./static/dom.js");
+    const { t } = await import("./static/language.js");
+    const [player, sentences] = [new Player(), []];
+    for (const each of [before, ...others]) player.add({ ...before, ...each });
+    while (player.forward()) {
+        sentences.push(t(`step.${player.current.kind}`, player.current.values));
+    }
+    const drawn = create(picture(player.current.state, new Layout(1000, 16, false), () => null));
+    const dashed = [...drawn.querySelectorAll("[data-row=node-2] .pending")];
+    return { sentences, dashed: dashed.map((each) => each.textContent) };
+}"""
+"""Plays reports, each as the changes to the first one."""
+REPORT = {
+    **{"leader": 1, "epoch": 0, "epochs": [[0, 0]], "replicas": [1, 2], "isr": [1]},
+    **{"down": [], "links": [], "ends": {"1": 9, "2": 4}, "flushed": 9, "watermark": 9},
+}
+FAIL_ONCE = """async () => {
+    const { Guide } = await import("./static/live/guide.js");
+    const { notice } = Guide.prototype;
+    Guide.prototype.notice = () => {
+        Guide.prototype.notice = notice;
+        throw new Error("a faulty step");
+    };
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -54,23 +115,34 @@ def browser() -> Iterator[Browser]:
 def live(browser: Browser) -> Iterator[SimulatedPage]:
     """The picture of an empty partition that node 1 leads. No step may ever change."""
     with simulate(browser, "partition") as live:
-        live.page.add_init_script(RECORDER)
-        live.open("live/orders/0")
-        live.until_text(".sentence", "This is the partition now")
-        live.page.get_by_label("Speed").select_option("Fast")
+        watch(live, live.page)
         yield live
-        assert live.page.evaluate("changed")[:1] == []
+        for page in live.pages:
+            assert page.evaluate("changed")[:1] == []
+
+
+def watch(live: SimulatedPage, page: Page) -> Page:
+    page.add_init_script(RECORDER)
+    live.open("live/orders/0", page)
+    live.until(page.get_by_text("This is the partition now").count, "the first step")
+    page.get_by_label("Speed").select_option("Fast")
+    return page
 
 
 def showings(live: SimulatedPage) -> list[dict]:
     return live.page.evaluate("[...showings.values()]")
 
 
-def until_step(live: SimulatedPage, text: str) -> dict:
+def sentences(page: Page) -> list[str]:
+    return page.evaluate("[...showings.values()].map((each) => each.sentence)")
+
+
+def until_step(live: SimulatedPage, text: str, page: Page | None = None) -> dict:
     """Return the first showing of the step whose sentence has this text."""
     find = "(text) => [...showings.values()].find((each) => each.sentence.includes(text))"
-    live.until(lambda: live.page.evaluate(find, text), f"a step with {text!r}")
-    return live.page.evaluate(find, text)
+    page = page or live.page
+    live.until(lambda: page.evaluate(find, text), f"a step with {text!r}")
+    return page.evaluate(find, text)
 
 
 def leader_of(live: SimulatedPage) -> int:
@@ -85,6 +157,17 @@ def write(live: SimulatedPage, records: int = 1) -> None:
         before = len(live.acknowledged)
         live.click("Write a record")
         live.until(lambda: len(live.acknowledged) > before, "a response")  # noqa: B023
+
+
+def produce(live: SimulatedPage, records: int, acks: int | str) -> None:
+    """Start a producer of which the web UI knows nothing."""
+
+    async def run() -> None:
+        async with Producer(bootstrap_servers=live.simulation.bootstrap, acks=acks) as producer:
+            for _ in range(records):
+                await producer.send("orders", b"apples")
+
+    live.simulation.loop.new_process("127.0.2.2", "producer").create_task(run())
 
 
 def lose_a_record(live: SimulatedPage) -> int:
@@ -148,6 +231,76 @@ def test_a_lost_record_and_the_next_one_at_its_offset_are_two_records(live):
     assert showings(live)[0]["ledger"] == ""
 
 
+def test_a_page_that_only_watches_knows_that_a_lost_record_was_acknowledged(live):
+    watcher = watch(live, live.add_page())
+    write(live)
+    lose_a_record(live)
+    until_step(live, "With acks=1, the producer had a response nevertheless", watcher)
+    live.click("Start: Node 1")
+    assert "With acks=1" in until_step(live, "Node 1 has removed record 1", watcher)["sentence"]
+
+
+def test_a_record_of_another_producer_is_not_called_acknowledged(live):
+    produce(live, 1, acks=0)
+    shown = until_step(live, "consumers can read")
+    assert shown["sentence"] == "Now consumers can read record 0."
+    assert "producers 0 box done committed" in shown["boxes"]
+    assert not [each for each in sentences(live.page) if "response" in each]
+
+
+def test_a_follower_that_compares_its_last_batch_has_removed_nothing(live):
+    restart_followers_during_writes(live, Random(0))
+    settle(live)
+    assert not [each for each in sentences(live.page) if "removed" in each]
+
+
+def test_records_that_a_follower_asks_for_again_are_drawn_as_unconfirmed(live):
+    again = {"isr": [1], "ends": {"1": 9, "2": 6}}
+    whole = REPORT | {"isr": [1, 2], "ends": {"1": 9, "2": 9}}
+    found = live.page.evaluate(STEPS, [whole, again])
+    assert found["sentences"] == [
+        "Node 2 is no longer in sync, so the leader does not wait for it."
+    ]
+    assert found["dashed"] == ["6", "7", "8"]
+
+
+def test_a_follower_fetches_no_records_that_the_leader_has_deleted(live):
+    delete_what_a_follower_has_missed(live, Random(0))
+    settle(live)
+    (row,) = live.request("GET", "/api/topics/orders")["partitions"]
+    assert row["start_offset"] > 0
+    last = [each for each in sentences(live.page) if "has fetched" in each and " to " in each]
+    assert [each for each in last if f"fetched records {row['start_offset']} to " in each]
+
+
+def test_an_unclean_election_promises_nothing(live):
+    elected = {"leader": 2, "epoch": 1, "epochs": [[0, 0], [1, 4]], "isr": [2], "ends": {"2": 4}}
+    found = live.page.evaluate(STEPS, [REPORT, elected | {"flushed": 4, "watermark": 4}])
+    assert found["sentences"] == [
+        "Node 2 is the new leader.",
+        "Node 1 had records 4 to 8, but the new leader does not.",
+        "Node 1 is no longer in sync, so the leader does not wait for it.",
+    ]
+
+
+def test_without_reported_epochs_no_record_is_called_lost(live):
+    """Apache Kafka reports none, and the page also does without them while its stream is broken."""
+    whole = REPORT | {"isr": [1, 2], "ends": {"1": 9, "2": 7}, "watermark": 7}
+    elected = {"leader": 2, "epoch": 1, "epochs": [], "ends": {"1": 7, "2": 7}, "flushed": 7}
+    reported = elected | {"epochs": [[0, 0], [1, 9]], "ends": {"1": 9, "2": 9}, "flushed": 9}
+    found = live.page.evaluate(STEPS, [whole, elected, reported])["sentences"]
+    assert "Node 2 is the new leader" in found[0]
+    assert not [each for each in found if "removed" in each or " had " in each]
+
+
+def test_an_error_in_one_step_does_not_end_the_picture(live):
+    live.page.evaluate(FAIL_ONCE)
+    produce(live, 1, acks="all")
+    with pytest.raises(Error, match="a faulty step"):
+        live.wait(5)
+    until_step(live, "consumers can read")
+
+
 def test_a_record_above_the_high_watermark_is_not_lost(live):
     live.click("A response comes too early +")
     live.click("Freeze, and write with acks=1")
@@ -181,6 +334,24 @@ def test_without_a_leader_the_records_are_unknown_and_no_node_leads(browser):
         live.click("Start: Node 2")
         live.until_text("[data-row=node-3]", "0")
         assert live.page.locator(".remark").all_text_contents() == ["its records are unknown"]
+
+
+@pytest.mark.parametrize("width", [390, 1280])
+def test_the_line_of_a_high_watermark_that_is_far_behind_crosses_no_name(browser, width):
+    size = {"width": width, "height": 900}
+    with simulate(browser, "partition", viewport=size, reduced_motion="reduce") as live:
+        watch(live, live.page)
+        write(live)
+        for node in (2, 3):
+            live.request("POST", f"/api/nodes/{node}/kill")
+        produce(live, 30, acks=1)
+        live.until_text("[data-row=node-1]", "30")
+        assert "high watermark 1" in live.page.locator(".watermark").text_content()
+        assert live.page.evaluate(CROSSED) == []
+
+
+def test_the_groups_are_marked_as_old_if_they_cannot_be_read(live):
+    assert live.page.evaluate(READERS) == [False, True]
 
 
 def test_the_arrow_keys_step_wherever_the_focus_is(live):
@@ -240,7 +411,44 @@ def fill_segments(live: SimulatedPage, random: Random) -> None:
     live.wait(random.choice([0, 10]))
 
 
+def restart_followers_during_writes(live: SimulatedPage, random: Random) -> None:
+    """After its start, a follower asks for its last batch again, to compare it."""
+    followers = sorted(set(NODES) - {leader_of(live)})
+    write(live, 2)
+    for node in followers:
+        live.click(f"Kill: Node {node}")
+    live.click("Write a record")
+    live.wait(random.choice([0.5, 1]))
+    with slow_links(live):
+        for node in followers:
+            live.click(f"Start: Node {node}")
+        write(live, 2)
+
+
+@contextmanager
+def slow_links(live: SimulatedPage) -> Iterator[None]:
+    """Make a round trip between nodes so long that the leader reports each fetch."""
+    pairs = permutations(live.simulation.machines, 2)
+    links = [live.simulation.loop.network.link(one.host, other.host) for one, other in pairs]
+    for each in links:
+        each.delay_s = 0.06
+    yield
+    for each in links:
+        each.delay_s = DELAY_S
+
+
+def delete_what_a_follower_has_missed(live: SimulatedPage, random: Random) -> None:
+    victim = random.choice(sorted(set(NODES) - {leader_of(live)}))
+    live.click(f"Kill: Node {victim}")
+    for _ in range(18):
+        live.request("POST", "/api/topics/orders/messages", {"value": {"text": "another record"}})
+    live.wait(10)
+    live.click(f"Start: Node {victim}")
+
+
 EPISODES = (
+    restart_followers_during_writes,
+    delete_what_a_follower_has_missed,
     kill_during_writes,
     lose_and_overwrite,
     freeze_during_a_write,
@@ -256,11 +464,14 @@ def settle(live: SimulatedPage) -> None:
         (row,) = live.request("GET", "/api/topics/orders").get("partitions", [{"isr": ()}])
         return len(row["isr"]) == len(NODES) and row["end_offset"] is not None
 
+    def count_steps() -> list[int]:
+        return [each.evaluate("showings.size") for each in live.pages]
+
     def is_still() -> bool:
-        before = live.page.evaluate("showings.size")
+        before = count_steps()
         live.wait(2.5)
         waits = "response yet" in live.page.inner_text(".stage")
-        return live.page.evaluate("showings.size") == before and not waits and is_whole()
+        return count_steps() == before and not waits and is_whole()
 
     live.until(is_still, "a healthy partition")
 
@@ -268,13 +479,17 @@ def settle(live: SimulatedPage) -> None:
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(each, marks=pytest.mark.long) for each in range(1, 16))]
 )
-def test_steps_never_change_and_the_verdict_is_that_of_a_real_read(live, seed):
-    random = Random(seed)
+def test_steps_never_change_and_agree_with_the_logs_and_a_real_read(live, seed):
+    random, logs = Random(seed), RealLogs(live.simulation)
+    live.after_slice = logs.read
+    watch(live, live.add_page())
     lost: set[str] = set()
     write(live)
     for episode in random.sample(EPISODES * (1 + bool(seed)), len(EPISODES)):
         episode(live, random)
         settle(live)
+        false = [[*logs.false_sentences(sentences(each), live.responses)] for each in live.pages]
+        assert false == [[], []], episode.__name__
         messages = live.request("GET", "/api/topics/orders/messages?partition=0&offset=0&limit=500")
         stored = {each["offset"]: each["value"]["text"] for each in messages["messages"]}
         missing = {text for text, at in live.acknowledged.items() if stored.get(at) != text}

@@ -7,6 +7,7 @@ import { h } from "../dom.js";
 import { t } from "../language.js";
 import { chapterLink } from "../parts.js";
 import { changeNode, countVoters, linkButtons } from "../views/nodes.js";
+import { hasOffsets } from "./steps.js";
 
 /** The time until the leader has answered the last fetch of a frozen follower, which would get the record. */
 const LAST_FETCH_MS = 1200;
@@ -32,14 +33,17 @@ export class Guide {
   }
 
   /** Show the explanation if a new step is the result of an experiment. */
-  notice({ kind, values }) {
-    const result = (kind === "abandon" && values.isEarly) || (kind === "check" && values.lost) ? "lose" : kind;
+  notice({ kind, values, state: { records, check } }) {
+    const isLoss = kind === "check"
+      ? records.some(({ isEarly }, index) => isEarly && check.fates[index] === "lost")
+      : kind === "abandon" && values.acks === 1;
+    const result = isLoss ? "lose" : kind;
     const finished = EXPERIMENTS.find((each) => each.result === result);
     if (!finished || this.#finished.has(finished.name)) return;
     // A replica also leaves in the other experiments.
     if (kind === "leave" && this.#open !== finished.name) return;
     // The second experiment has an election too, but its result follows.
-    if (kind === "elect" && values.isEarly) return;
+    if (kind === "elect" && (values.losesEarly || !values.isClean)) return;
     this.#finished.add(finished.name);
     this.#open = finished.name;
   }
@@ -108,12 +112,13 @@ export class Guide {
   }
 
   /** Why no record is lost, with the values of the moment. */
-  #reasons({ leader, isr, watermark, down }) {
+  #reasons(state) {
+    const { leader, isr, watermark, down } = state;
     const followers = isr.filter((node) => node !== leader && !down.includes(node));
     const canElect = countVoters(this.#app.cluster, leader).areEnough;
     return h("ol", { class: "reasons" },
       h("li", null, h("strong", null, t("why1")), " ", t("why1Text", isr)),
       h("li", null, h("strong", null, t("why2")), " ", t("why2Text", leader, followers, canElect)),
-      h("li", null, h("strong", null, t("why3")), " ", t("why3Text", watermark)));
+      h("li", null, h("strong", null, t("why3")), " ", t("why3Text", hasOffsets(state) ? watermark : null)));
   }
 }

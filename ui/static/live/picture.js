@@ -6,12 +6,12 @@
 //   consumers   [12  ]     | high watermark
 //
 // A box is one record. It appears in the row that it comes from, and moves to its own. A dot marks
-// the records that the reader has written, and ✕ those that the leader lacks.
+// the records that the reader has written, ✕ those that the leader lacks, and ✓ those whose response is known.
 
 import { h, svg } from "../dom.js";
 import { number, t } from "../language.js";
 import { state as sign } from "../parts.js";
-import { divergence, isReplaced, ownRecords } from "./records.js";
+import { divergence, isReplaced, knownWrites, storedOn } from "./records.js";
 import { hasOffsets } from "./steps.js";
 
 const MAX_DIGITS = 6;
@@ -74,8 +74,9 @@ export function picture(state, layout, controls) {
           drawBox(box, layout, { x: x(box.offset), y: index * rowHeight + layout.top, from: (each.source - index) * rowHeight })
         ))))),
       // Until a leader has reported its offsets, the high watermark is unknown.
+      // The line stays left of the boxes if it is further behind.
       hasOffsets(state)
-        && watermark(x(state.watermark) - layout.gap / 2, state.watermark, bottom, layout)),
+        && watermark(x(Math.max(state.watermark, first)) - layout.gap / 2, state.watermark, bottom, layout)),
     rows.map((each, index) => h("div", {
       key: each.key,
       class: "row",
@@ -85,7 +86,7 @@ export function picture(state, layout, controls) {
 
 /** The rows; `source` is the index of the row that records come from, and `end` is undefined if it is unknown. */
 function rowsOf(state) {
-  const { leader, replicas, ends, flushed, delivered, abandoned = 0, watermark: committed } = state;
+  const { leader, replicas, ends, flushed, delivered, confirmed = {}, abandoned = 0, watermark: committed } = state;
   const leaderRow = replicas.indexOf(leader) + 1;
   const end = ends[leader] ?? committed;
   return [
@@ -94,7 +95,7 @@ function rowsOf(state) {
       key: `node-${node}`,
       node,
       end: ends[node],
-      done: node === leader ? flushed : ends[node],
+      done: node === leader ? flushed : confirmed[node] ?? ends[node],
       isLeader: node === leader && !state.down.includes(node),
       isDown: state.down.includes(node),
       source: node === leader ? 0 : leaderRow || index + 1,
@@ -104,43 +105,47 @@ function rowsOf(state) {
 }
 
 /** Name the records that have no boxes, where the reader would miss them. */
-function remark({ key, node, end }, first, { start = 0 }, { left, gap, boxHeight, isNarrow }, y) {
+function remark({ key, node, end, done }, first, { start = 0 }, { left, gap, boxHeight, isNarrow }, y) {
   const text = (top, content) => svg("text", { key: "remark", class: "remark", x: left, y: top }, content);
   // On a narrow screen, the name of the row is above the boxes.
   if (key === "producers") {
-    return first > 0 && !isNarrow && text(y - gap, first > start ? t("earlier", first - start) : t("deletedBefore", start));
+    return first > 0 && !isNarrow && text(y - gap, first > start ? t("earlier", start) : t("deletedBefore", start));
   }
   if (node === undefined) return null;
   if (end === undefined) return text(y + boxHeight * 0.65, t("unknownRecords"));
-  return end > 0 && end <= first && end !== start && text(y + boxHeight * 0.65, t("hasRecords", end));
+  return end > 0 && end <= first && end !== start
+    && text(y + boxHeight * 0.65, done < end ? t("unknownRecords") : t("hasRecords", end));
 }
 
 function boxesOf({ key, node, end = 0, done }, first, columns, state) {
   const { ends, leader, flushed, watermark: committed, records = [] } = state;
   const range = { from: first, to: Math.min(end, first + columns) };
-  const own = ownRecords(state, range, node);
+  const writes = knownWrites(state);
+  const stored = storedOn(state, writes, range, node);
   const foreignFrom = key === "producers" ? ends[leader] : key === "consumers" ? Infinity : divergence(state, node);
   return Array.from({ length: Math.max(range.to - first, 0) }, (_, index) => {
     const offset = first + index;
     const isAbandoned = offset >= foreignFrom;
     const record = key === "producers" && isAbandoned
-      ? records.find((each) => each.offset === offset && isReplaced(each, state))
-      : own.find((each) => each.offset === offset);
+      ? writes.find((each) => each.offset === offset && isReplaced(each, state))
+      : stored.find((each) => each.offset === offset);
     return {
       key: `${key}-${offset}`,
       offset,
       isDone: offset < done || (key === "producers" && offset < flushed && record?.isEarly),
       isCommitted: offset < committed && !isAbandoned,
       isAbandoned,
-      isOwn: Boolean(record),
+      isKnown: Boolean(record),
+      isOwn: records.includes(record),
       row: key,
     };
   });
 }
 
-function drawBox({ key, offset, isDone, isCommitted, isAbandoned, isOwn, row }, { boxWidth, boxHeight }, { x, y, from }) {
+function drawBox({ key, offset, isDone, isCommitted, isAbandoned, isKnown, isOwn, row }, { boxWidth, boxHeight }, { x, y, from }) {
   const classes = ["box", isDone ? "done" : "pending", isCommitted && "committed", isAbandoned && "abandoned"];
-  const text = isAbandoned ? withSign(offset, "✕") : row === "producers" ? withSign(offset, isDone ? "✓" : "…") : shorten(offset);
+  const mark = isAbandoned ? "✕" : row === "producers" && (isDone ? isKnown && "✓" : "…");
+  const text = mark ? withSign(offset, mark) : shorten(offset);
   return svg("g", { key, class: "place", style: { transform: `translate(${x}px, ${y}px)` } },
     svg("g", {
       class: classes.filter(Boolean).join(" "),
@@ -169,13 +174,15 @@ function withSign(offset, sign) {
 }
 
 /** The line from the first replica to the consumers, with a caption that stays inside the picture. */
-function watermark(x, offset, bottom, { width, isNarrow, rowHeight, caption, halfCaption }) {
+function watermark(x, offset, bottom, { width, isNarrow, rowHeight, top, caption, halfCaption }) {
   const middle = Math.max(Math.min(x, width - halfCaption), halfCaption);
+  // On a narrow screen, names and buttons are above the boxes of each row, and the line leaves them out.
+  const from = rowHeight - 2 + (isNarrow ? top : 0);
   const text = t(isNarrow ? "watermark" : "watermarkMeaning", number(offset));
   return svg("g", { key: "watermark", class: "watermark" },
     svg("g", { style: { transform: `translateX(${x}px)` } },
-      svg("line", { y1: rowHeight - 2, y2: bottom }),
-      svg("path", { d: `M-5 ${rowHeight - 8}h10l-5 7z` })),
+      svg("line", { y1: from, y2: bottom, "stroke-dasharray": isNarrow && `${rowHeight - top} ${top}` }),
+      svg("path", { d: `M-5 ${from - 6}h10l-5 7z` })),
     svg("text", {
       y: bottom + caption - 6, "text-anchor": "middle", style: { transform: `translateX(${middle}px)` },
     }, text));

@@ -98,8 +98,9 @@ export class Player {
     const records = next.records.map((each, index) => (
       this.latest.records[index].hasFailed ? each : this.latest.records[index]
     ));
+    const { writes } = this.latest;
     this.#waiting = isBehind ? [] : this.#waiting.slice(1);
-    for (const step of stepsBetween(this.#steps.at(-1).state, { ...next, records, is_sampled: isBehind || next.is_sampled })) {
+    for (const step of stepsBetween(this.#steps.at(-1).state, { ...next, records, writes, is_sampled: isBehind || next.is_sampled })) {
       this.#steps.push({ ...step, number: ++this.#count });
     }
     const excess = Math.max(this.#steps.length - MAX_STEPS, 0);

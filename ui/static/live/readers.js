@@ -1,36 +1,32 @@
 // The groups that read the partition of the live picture. They show the present, not the step on screen.
 
-import { path, poll } from "../api.js";
+import { Polled, path } from "../api.js";
 import { h } from "../dom.js";
 import { groupType, ownersOf, progress } from "../groups.js";
 import { t } from "../language.js";
+import { state } from "../parts.js";
 
 /** The groups of one partition; calls `redraw` when they have changed. */
 export class Readers {
   #path;
-  #redraw;
-  #groups = [];
-  #isLoading = false;
+  #groups;
 
   constructor(topic, partition, redraw) {
     this.#path = path`/api/topics/${topic}/partitions/${partition}/groups`;
-    this.#redraw = redraw;
+    this.#groups = new Polled(redraw);
   }
 
-  /** Read the groups again. After an error they stay: the picture shows the nodes that have failed. */
-  async update() {
-    if (this.#isLoading) return;
-    this.#isLoading = true;
-    const before = this.#groups;
-    this.#groups = await poll(this.#path).catch(() => before);
-    this.#isLoading = false;
-    if (this.#groups !== before) this.#redraw();
+  /** Read the groups again. */
+  update() {
+    return this.#groups.update(this.#path);
   }
 
   render() {
-    return this.#groups.length > 0 && h("section", { class: "readers" },
+    const { value, error } = this.#groups;
+    return value?.length > 0 && h("section", { class: "readers" },
       h("h2", null, t("readers")),
-      h("ul", { class: "members" }, this.#groups.map(groupItem)));
+      error && h("p", null, state("warning", t("cluster.oldGroup"))),
+      h("ul", { class: "members" }, value.map(groupItem)));
   }
 }
 

@@ -2,17 +2,19 @@
 //
 // An offset alone does not identify a record: a new leader uses the offsets of lost records again. The
 // leader epoch in which a record was written tells them apart. A log has a list of `epochs`, each as
-// [epoch, first offset].
+// [epoch, first offset], or as [epoch, first offset, true] if the page had to estimate that offset.
 
 /** Return the epoch of the record that a log has, or will get, at an offset; undefined before its start. */
 function epochAt(epochs, offset) {
   return epochs.findLast(([, first]) => first <= offset)?.[0];
 }
 
-/** Return the offset from which a replica has records that the leader lacks; Infinity if it has none. */
+/** Return the offset from which a replica has records that the leader lacks; Infinity unless the epochs prove that. */
 export function divergence({ epochs = [], logs = {}, ends }, node) {
   const own = logs[node] ?? epochs;
-  return Math.min(...[...own, ...epochs].map(([, first]) => first).filter((offset) => {
+  const both = [...own, ...epochs];
+  if (both.some(([, , isEstimated]) => isEstimated)) return Infinity;
+  return Math.min(...both.map(([, first]) => first).filter((offset) => {
     const [one, other] = [epochAt(own, offset), epochAt(epochs, offset)];
     return offset < ends[node] && one !== other && one !== undefined && other !== undefined;
   }));
@@ -23,14 +25,26 @@ export function isReplaced({ offset, epoch }, { epochs }) {
   return epochAt(epochs, offset) > epoch;
 }
 
-/** Return the records of this page that a node has between two offsets; by default, the leader. */
-export function ownRecords(state, { from, to }, node = null) {
-  const { records = [], epochs, logs } = state;
+/** Return the writes whose `acks` are known: those of this page, and those that the server has made for any page. */
+export function knownWrites({ records = [], writes = [] }) {
+  return [...records, ...writes.map((each) => ({ ...each, isEarly: each.is_early }))];
+}
+
+/** Return those of `records` that a node has between two offsets; by default, the leader. */
+export function storedOn(state, records, { from, to }, node = null) {
+  const { epochs, logs } = state;
   return records.filter(({ offset, epoch }) => (
     offset >= from && offset < to && epoch <= state.epoch
     // After a retry, a leader acknowledges a record that an earlier one has written.
     && epochAt(logs[node] ?? epochs, offset) === Math.min(epoch, epochAt(epochs, offset))
   ));
+}
+
+/** Return 1 if one of these records was acknowledged with acks=1, "all" if all were with acks=all, and else null. */
+export function acksOf(state, range, node = null) {
+  const found = storedOn(state, knownWrites(state), range, node);
+  if (found.some(({ isEarly }) => isEarly)) return 1;
+  return new Set(found.map(({ offset }) => offset)).size === range.to - range.from ? "all" : null;
 }
 
 /** Whether the producer has the response in this state. The page gets it before the picture shows it. */

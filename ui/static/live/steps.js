@@ -1,15 +1,22 @@
 // Divides the movements of a partition into steps that a reader can follow. A step has all that its
 // picture and its sentence need, and never changes: it says what was known at its moment.
 //
-//   append     records arrive at the leader
-//   flush      the leader writes them to its disk
-//   replicate  a follower has fetched them, and has them on its disk
-//   commit     all in-sync replicas have them: the high watermark rises
-//   deliver    the producer gets its response, and consumers can read the records
-//   delete     retention has deleted the oldest records
-//   abandon    a new leader does not have the last records of the failed one
-//   send, respond, fail, check                                                 what the page does
-//   stop, start, cut, restore, majority, elect, leave, join, truncate, leaderless    nodes and links
+// A step reports only what a fact proves. A change of an offset alone proves little: a follower also
+// asks for a lower offset to compare its last batch, and skips the records that the leader has deleted.
+//
+//   step        what has happened                          the fact
+//   append      records arrive at the leader               its end has risen
+//   flush       it writes them to its disk                 its flushed offset has risen
+//   replicate   a follower has them on its disk            it fetches after them, and the leader still has them
+//   commit      all in-sync replicas have them             the high watermark has risen
+//   deliver     consumers can read them                    the same; "acknowledged" also needs their `acks`
+//   delete      the oldest records are deleted             the log start offset has risen
+//   elect       another leader epoch begins                its leader has reported its log
+//   abandon     that leader lacks records of other nodes   their logs have other epochs at these offsets
+//   truncate    such a node has removed them               the same, and the leader has accepted its fetch
+//   leave, join, leaderless                                the in-sync replicas and the leader, as reported
+//   stop, start, cut, restore, majority                    the nodes and links in /api/cluster
+//   send, respond, fail, check                             the page's own requests, and their responses
 //
 // A state is one moment of a partition:
 //
@@ -22,23 +29,25 @@
 //   start          the log start offset
 //   ends           the end of each replica's log by node id: the offset of the next record; a replica
 //                  is missing until a leader has reported it
+//   confirmed      by node id, the offset from which a follower fetches while that is below its known end
 //   epochs, logs   the epochs of the leader's log, and those of each replica by node id; see records.js
 //   flushed        the end of the records on the leader's disk
 //   watermark      the high watermark
-//   delivered      the offset up to which producers have their responses
+//   delivered      the offset up to which consumers can read, and producers with acks=all have their responses
 //   abandoned      the end of the records that only a failed leader had
 //   records, check the records that the page has written; see ledger.js
+//   writes         the latest records that the server has written for any page; see ui/live.py
 //   time           in ms since 1970
 
-import { divergence, isReplaced, ownRecords, tally } from "./records.js";
+import { acksOf, divergence, isReplaced, knownWrites, tally } from "./records.js";
 
 /**
  * Return the steps that lead from one state to the next, each as { kind, values, state }. Their
  * order is the only one that the rules of replication allow, even if both states are far apart.
  */
 export function stepsBetween(before, after) {
-  const { replicas, time, voters, lacksMajority, is_sampled } = after;
-  const steps = new Steps({ ...before, replicas, time, voters, lacksMajority, is_sampled });
+  const { replicas, time, voters, lacksMajority, is_sampled, writes } = after;
+  const steps = new Steps({ ...before, replicas, time, voters, lacksMajority, is_sampled, writes });
   ownSteps(steps, after);
   nodeSteps(steps, after);
   // Only the report of a new leader tells which records it has.
@@ -70,7 +79,7 @@ class Steps {
 
   add(kind, values, changes) {
     this.change(changes);
-    this.all.push({ kind, values: { hasFollowers: this.state.replicas.length > 1, ...values }, state: this.state });
+    this.all.push({ kind, values, state: this.state });
   }
 }
 
@@ -88,12 +97,12 @@ function ownSteps(steps, { records = [] }) {
 function nodeSteps(steps, after) {
   const before = steps.state;
   for (const node of without(after.down, before.down)) {
-    const values = { node, isLeader: node === before.leader, voters: after.voters };
+    const values = { node, isLeader: node === before.leader, hasFollowers: after.replicas.length > 1, voters: after.voters };
     steps.add("stop", values, { down: [...steps.state.down, node] });
   }
-  const leaderEnd = after.down.includes(after.leader) ? 0 : after.ends[after.leader] ?? 0;
   for (const node of without(before.down, after.down)) {
-    steps.add("start", { node, hasMissed: (before.ends[node] ?? 0) < leaderEnd }, { down: without(steps.state.down, [node]) });
+    const isBehind = node !== after.leader && !after.down.includes(after.leader) && before.ends[node] < after.ends[after.leader];
+    steps.add("start", { node, isBehind }, { down: without(steps.state.down, [node]) });
   }
   for (const link of without(after.links, before.links)) steps.add("cut", { nodes: link }, { links: after.links });
   for (const link of without(before.links, after.links)) steps.add("restore", { nodes: link }, { links: after.links });
@@ -104,61 +113,76 @@ function electionSteps(steps, { leader, epoch, epochs, ends }) {
   const before = steps.state;
   // Its log may already have new records: they arrive in a step of their own.
   const end = Math.min(epochs.at(-1)[1], ends[leader]);
-  const isEarly = before.records.some((each) => each.isEarly && isReplaced(each, { epochs }) && !isReplaced(each, before));
-  steps.add("elect", { node: leader, watermark: before.watermark, isEarly }, {
-    leader, epoch, epochs, flushed: end, ends: { ...before.ends, [leader]: end }, logs: { ...before.logs, [leader]: epochs },
+  const forks = new Map(before.replicas.map((node) => [node, divergence({ ...before, epochs }, node)]));
+  // Only an unclean election takes records below the high watermark away.
+  const watermark = Math.min(before.watermark, end, ...forks.values());
+  const values = {
+    node: leader,
+    watermark,
+    isNew: leader !== before.leader,
+    isClean: before.isr.includes(leader) && watermark === before.watermark,
+    losesEarly: knownWrites(before).some((each) => each.isEarly && isReplaced(each, { epochs }) && !isReplaced(each, before)),
+  };
+  steps.add("elect", values, {
+    leader, epoch, epochs, watermark, flushed: end, delivered: Math.min(before.delivered, watermark),
+    isr: withNode(before.isr, leader), ends: { ...before.ends, [leader]: end }, logs: { ...before.logs, [leader]: epochs },
+    confirmed: { ...before.confirmed, [leader]: undefined },
   });
   const { state } = steps;
-  const nodes = state.replicas.filter((node) => divergence(state, node) < divergence(before, node));
-  if (!nodes.length) return;
-  const from = Math.min(...nodes.map((node) => divergence(state, node)));
-  const to = Math.max(...nodes.map((node) => state.ends[node]));
-  steps.add("abandon", { nodes, from, to, isEarly }, { abandoned: to });
+  const forked = state.replicas.filter((node) => divergence(state, node) < divergence(before, node));
+  if (!forked.length) return;
+  const to = Math.max(...forked.map((node) => state.ends[node]));
+  const nodes = forked.filter((node) => state.ends[node] === to);
+  const range = { from: Math.max(...nodes.map((node) => divergence(state, node))), to };
+  const wasCommitted = range.from < before.watermark;
+  steps.add("abandon", { nodes, ...range, wasCommitted, acks: acksOf(state, range, nodes[0]) }, { abandoned: to });
 }
 
-function leaderSteps(steps, { leader, ends, flushed, isr, down }) {
-  const [from, to] = [steps.state.ends[leader], ends[leader]];
-  if (to > from) steps.add("append", { node: leader, from, to }, { ends: { ...steps.state.ends, [leader]: to } });
-  const range = { from: steps.state.flushed, to: Math.min(flushed, to) };
+function leaderSteps(steps, { leader, ends, flushed, watermark, isr, down }) {
+  const added = { from: steps.state.ends[leader], to: ends[leader] };
+  if (added.to > added.from) {
+    steps.add("append", { node: leader, ...added, acks: acksOf(steps.state, added) }, { ends: { ...steps.state.ends, [leader]: added.to } });
+  }
+  const range = { from: steps.state.flushed, to: Math.min(flushed, added.to) };
   if (range.to <= range.from) return;
-  const silent = isr.filter((node) => node !== leader && down.includes(node));
-  steps.add("flush", { node: leader, ...range, silent, isEarly: hasEarly(steps.state, range) }, { flushed: range.to });
+  const followers = without(isr, [leader]);
+  const silent = watermark < range.to ? followers.filter((node) => down.includes(node)) : [];
+  const values = { node: leader, ...range, silent, hasFollowers: followers.length > 0, acks: acksOf(steps.state, range) };
+  steps.add("flush", values, { flushed: range.to });
 }
 
-function followerSteps(steps, { leader, ends, down, epochs }, node) {
+function followerSteps(steps, { leader, ends, down, epochs, start = 0 }, node) {
   const [known, to] = [steps.state.ends[node], ends[node]];
   if (node === leader || to === undefined) return;
-  const endAt = (end) => ({ ends: { ...steps.state.ends, [node]: end }, logs: { ...steps.state.logs, [node]: epochs } });
-  const from = Math.min(known, to, divergence(steps.state, node));
-  // What a node did just before it stopped would confuse after that. A truncation waits for its start.
-  if (known === undefined || down.includes(node)) {
-    if (!(from < known)) steps.change(endAt(to));
-    return;
+  const endAt = (end) => ({
+    ends: { ...steps.state.ends, [node]: end },
+    logs: { ...steps.state.logs, [node]: epochs },
+    confirmed: { ...steps.state.confirmed, [node]: to < end ? to : undefined },
+  });
+  const kept = Math.min(known ?? to, divergence(steps.state, node));
+  if (kept < known) {
+    if (down.includes(node)) return; // The truncation waits for its start.
+    const range = { from: kept, to: known };
+    steps.add("truncate", { node, ...range, leader, acks: acksOf(steps.state, range, node) }, endAt(kept));
   }
-  if (from < known) {
-    const range = { from, to: known };
-    steps.add("truncate", { node, ...range, leader, isEarly: hasEarly(steps.state, range, node) }, endAt(from));
-  }
-  if (to > from) steps.add("replicate", { node, from, to }, endAt(to));
+  const from = Math.max(kept, start);
+  // What a node did just before it stopped would confuse after that.
+  if (to > from && !down.includes(node)) steps.add("replicate", { node, from, to }, endAt(to));
+  else steps.change(endAt(Math.max(kept, to)));
 }
 
 function commitSteps(steps, { isr, watermark, start }) {
   const before = steps.state;
   for (const node of without(before.isr, isr)) steps.add("leave", { node }, { isr: without(steps.state.isr, [node]) });
   for (const node of without(isr, before.isr)) {
-    steps.add("join", { node }, { isr: [...steps.state.isr, node].sort((a, b) => a - b) });
+    steps.add("join", { node }, { isr: withNode(steps.state.isr, node) });
   }
   // A new leader learns the high watermark a little later: meanwhile, it does not fall.
   if (watermark > before.watermark) steps.add("commit", { from: before.watermark, to: watermark, isr }, { watermark });
   // The player may derive its steps again from the step "commit", whose records are not delivered yet.
   const range = { from: before.delivered, to: steps.state.watermark };
-  if (range.to > range.from) steps.add("deliver", { ...range, isEarly: hasEarly(before, range) }, { delivered: range.to });
+  if (range.to > range.from) steps.add("deliver", { ...range, acks: acksOf(before, range) }, { delivered: range.to });
   if (start > before.start) steps.add("delete", { from: before.start, to: start }, { start });
-}
-
-/** Whether the page has written one of these records with acks=1. */
-function hasEarly(state, range, node) {
-  return ownRecords(state, range, node).some(({ isEarly }) => isEarly);
 }
 
 /** Whether nothing happens between two states, except that records move towards the consumers. */
@@ -175,6 +199,10 @@ function without(values, others) {
   return values.filter((value) => !others.some((each) => String(each) === String(value)));
 }
 
+function withNode(nodes, node) {
+  return [...without(nodes, [node]), node].sort((a, b) => a - b);
+}
+
 /** Whether a leader has reported its offsets. */
 export function hasOffsets({ ends }) {
   return Object.keys(ends).length > 0;
@@ -186,7 +214,7 @@ export function completed(found, previous) {
   if (!hasOffsets(found)) return { records: [], ...found, flushed, watermark, start, epochs: known };
   // Apache Kafka does not report epochs. There, one begins where the page sees it first.
   const epochs = found.epochs?.length ? found.epochs : known;
-  const present = epochs.at(-1)?.[0] === found.epoch ? [] : [[found.epoch, epochs.length ? found.ends[found.leader] : 0]];
+  const present = epochs.at(-1)?.[0] === found.epoch ? [] : [[found.epoch, epochs.length ? found.ends[found.leader] : 0, true]];
   return { records: [], start, ...found, epochs: [...epochs, ...present] };
 }
 

@@ -9,10 +9,8 @@ const list = (items, word = "and") => (
 );
 const nodes = (ids, word) => `${ids.length === 1 ? "node" : "nodes"} ${list(ids, word)}`;
 
-/** Name the records from one offset up to another. */
-const records = ({ from, to }) => (
-  to - from === 1 ? `record ${from}` : to - from < 10 ? `records ${from} to ${to - 1}` : count(to - from, "record")
-);
+/** Name the records from one offset up to another. Their number is unknown: compaction leaves gaps. */
+const records = ({ from, to }) => (to - from === 1 ? `record ${from}` : `records ${from} to ${to - 1}`);
 /** The number of jobs is null if the user may not see the group. */
 const jobsOf = (kind, jobs) => {
   const noun = kind === "dead" ? "dead letter" : `${kind} job`;
@@ -447,9 +445,9 @@ export default {
   playback: "Playback",
   play: "Play",
   isPaused: "The picture is paused",
-  earlier: (records) => `… ${count(records, "earlier record")}`,
+  earlier: (start) => `… earlier records, from offset ${format(start)}`,
   deletedBefore: (start) => `the records before ${format(start)} are deleted`,
-  hasRecords: (end) => `its last record is ${format(end - 1)}`,
+  hasRecords: (end) => `its last known record is ${format(end - 1)}`,
   unknownRecords: "its records are unknown",
   stepBack: "Step back",
   stepForward: "Step forward",
@@ -483,25 +481,24 @@ export default {
   ),
   "step.majority": ({ lacksMajority }) => `A majority of the nodes can ${lacksMajority ? "no longer reach each other" : "reach each other again"}.`,
   "step.append": (step) => (
-    isOne(step)
-      ? `Record ${step.from} arrives at node ${step.node}, the leader. The producer waits for the response.`
-      : `${capital(records(step))} arrive at node ${step.node}, the leader. The producers wait for the responses.`
+    `${capital(records(step))} ${isOne(step) ? "arrives" : "arrive"} at node ${step.node}, the leader.`
+    + (step.acks ? " The producer waits for the response." : "")
   ),
   "step.flush": (step) => (
-    step.isEarly
+    step.acks === 1
       ? `Node ${step.node} has ${records(step)} on its disk. With acks=1, this copy is enough: the producer gets its response.`
       : step.silent.length
       ? `${capital(records(step))} ${isOne(step) ? "waits" : "wait"}: ${nodes(step.silent)} `
         + `${step.silent.length === 1 ? "is still counted as in sync, but does" : "are still counted as in sync, but do"} not respond.`
       : `Node ${step.node} has ${records(step)} on its disk.`
-        + (step.hasFollowers ? " One copy is not enough, so the leader does not respond yet." : "")
+        + (step.hasFollowers ? " For acks=all, one copy is not enough: the leader waits for its followers." : "")
   ),
   "step.replicate": (step) => `Node ${step.node} has fetched ${records(step)} from the leader, and has a copy on its disk.`,
   "step.commit": (step) => (
     `All in-sync replicas (${nodes(step.isr)}) have ${records(step)}. The high watermark rises to ${format(step.to)}.`
   ),
   "step.deliver": (step) => (
-    step.isEarly
+    step.acks !== "all"
       ? `Now consumers can read ${records(step)}.`
       : isOne(step)
       ? `The producer gets its response: record ${step.from} is acknowledged. Now consumers can read it.`
@@ -517,29 +514,25 @@ export default {
       ? `Node ${node}, the leader, does not respond any more. The controller, which manages the cluster, looks for an in-sync replica to take over.`
       : `Node ${node} does not respond any more. New records wait for it as long as it is counted as in sync.`
   ),
-  "step.start": ({ node, hasMissed }) => (
-    `Node ${node} runs again.${hasMissed ? " It fetches the records that it has missed." : ""}`
-  ),
+  "step.start": ({ node, isBehind }) => `Node ${node} runs again.${isBehind ? " It must catch up with the leader." : ""}`,
   "step.cut": ({ nodes: ids }) => `The link between ${nodes(ids)} is cut: they cannot reach each other.`,
   "step.restore": ({ nodes: ids }) => `${capital(nodes(ids))} can reach each other again.`,
   "step.abandon": (step) => (
-    `${capital(records(step))} ${isOne(step) ? "was" : "were"} only on ${nodes(step.nodes)}. `
-    + (step.isEarly
-      ? "With acks=1, the producer had a response nevertheless: this is how a record is lost."
-      : `${isOne(step) ? "It was" : "They were"} not acknowledged.`)
+    `${capital(nodes(step.nodes))} had ${records(step)}, but the new leader does not.`
+    + (step.acks === 1 ? " With acks=1, the producer had a response nevertheless: this is how a record is lost."
+      : step.wasCommitted ? "" : ` A producer with acks=all has no response for ${isOne(step) ? "it" : "them"}, and tries again.`)
   ),
   "step.leaderless": () => "The partition has no leader. It waits until an in-sync replica runs.",
-  "step.elect": ({ node, watermark, isEarly }) => (
-    `Node ${node} is the new leader. It was in sync, so it has every record below the high watermark `
-    + `(${format(watermark)})${isEarly ? "." : ": no acknowledged record is lost."}`
+  "step.elect": ({ node, watermark, isNew, isClean, losesEarly }) => (
+    `Node ${node} is the ${isNew ? "new leader" : "leader again"}.`
+    + (isClean ? ` It was in sync, so it has every record below the high watermark (${format(watermark)}).` : "")
+    + (isClean && !losesEarly ? " With acks=all, no acknowledged record is lost." : "")
   ),
   "step.leave": ({ node }) => `Node ${node} is no longer in sync, so the leader does not wait for it.`,
   "step.join": ({ node }) => `Node ${node} has caught up with the leader: it is in sync.`,
   "step.truncate": (step) => (
-    `Node ${step.node} has removed ${records(step)}, which node ${step.leader}, the leader, does not have. `
-    + (step.isEarly
-      ? "With acks=1, the producer had a response, and does not send it again."
-      : `The producer gets no response, so it knows that it must send ${isOne(step) ? "it" : "them"} again.`)
+    `Node ${step.node} has removed ${records(step)}, which node ${step.leader}, the leader, does not have.`
+    + (step.acks === 1 ? " With acks=1, the producer had a response, and does not send it again." : "")
   ),
 
   tryIt: "Try it",
@@ -576,7 +569,7 @@ export default {
   why: "Why no record is lost when the leader fails",
   why1: "The producer waits for the copies.",
   why1Text: (isr) => (
-    `It gets its response when all in-sync replicas have the record on disk, now ${nodes(isr)}.`
+    `With acks=all, it gets its response when all in-sync replicas have the record on disk, now ${nodes(isr)}.`
   ),
   why2: "Only an in-sync replica can become leader.",
   why2Text: (leader, followers, canElect) => {
@@ -587,8 +580,8 @@ export default {
   },
   why3: "Consumers read only what is safe.",
   why3Text: (watermark) => (
-    `They read up to the high watermark, now ${format(watermark)}. The producer of a later record has no response yet, and `
-    + "sends it again if it is lost."
+    `They read up to the high watermark${watermark === null ? "" : `, now ${format(watermark)}`}. A producer with acks=all has no `
+    + "response for a later record, and sends it again if it is lost."
   ),
   ledger: (records) => `Records you wrote here: ${format(records)} acknowledged.`,
   ledgerWaiting: (records) => `${count(records, "record")} without a response yet.`,

@@ -9,11 +9,7 @@ const subject = (value) => withParticle(value, "이/가");
 const topic = (value) => withParticle(value, "은/는");
 
 /** Name the records from one offset up to another, without a particle. */
-const records = ({ from, to }) => (
-  to - from === 1
-    ? `${from}번 레코드`
-    : to - from < 10 ? `${from}번부터 ${to - 1}번까지의 레코드` : `레코드 ${format(to - from)}개`
-);
+const records = ({ from, to }) => (to - from === 1 ? `${from}번 레코드` : `${from}번부터 ${to - 1}번까지의 레코드`);
 
 const jobsOf = (kind, jobs, bound = "") => (
   `${{ waiting: "대기 작업", delayed: "지연 작업", dead: "데드 레터" }[kind]} ${jobs === null ? "전부" : `${bound}${format(jobs)}개`}`
@@ -438,9 +434,9 @@ export default {
   playback: "재생",
   play: "재생",
   isPaused: "그림이 일시 정지되었습니다",
-  earlier: (count) => `… 이전 레코드 ${format(count)}개`,
+  earlier: (start) => `… 오프셋 ${format(start)}부터의 이전 레코드`,
   deletedBefore: (start) => `${format(start)}번 앞의 레코드는 삭제되었습니다`,
-  hasRecords: (end) => `마지막 레코드는 ${format(end - 1)}번입니다`,
+  hasRecords: (end) => `마지막으로 확인한 레코드는 ${format(end - 1)}번입니다`,
   unknownRecords: "어떤 레코드가 있는지 알 수 없습니다",
   stepBack: "이전 단계",
   stepForward: "다음 단계",
@@ -474,22 +470,22 @@ export default {
   ),
   "step.majority": ({ lacksMajority }) => `노드의 과반수가 ${lacksMajority ? "더 이상 서로 통신할 수 없습니다" : "다시 서로 통신할 수 있습니다"}.`,
   "step.append": (step) => (
-    `${records(step)}가 리더인 노드 ${step.node}에 도착했습니다. 프로듀서는 응답을 기다립니다.`
+    `${records(step)}가 리더인 노드 ${step.node}에 도착했습니다.${step.acks ? " 프로듀서는 응답을 기다립니다." : ""}`
   ),
   "step.flush": (step) => (
-    step.isEarly
+    step.acks === 1
       ? `노드 ${subject(step.node)} ${records(step)}를 디스크에 기록했습니다. acks=1이면 이 사본 하나로 충분하므로 프로듀서가 확인 응답을 받습니다.`
       : step.silent.length
       ? `${records(step)}는 기다립니다. ${topic(nodes(step.silent))} 아직 동기화된 복제본으로 간주되지만 응답하지 않습니다.`
       : `노드 ${subject(step.node)} ${records(step)}를 디스크에 기록했습니다.`
-        + (step.hasFollowers ? " 사본 하나로는 부족하므로 리더는 아직 응답하지 않습니다." : "")
+        + (step.hasFollowers ? " acks=all이면 사본 하나로는 부족하므로 리더는 팔로워를 기다립니다." : "")
   ),
   "step.replicate": (step) => `노드 ${subject(step.node)} 리더에게서 ${records(step)}를 가져와 디스크에 기록했습니다.`,
   "step.commit": (step) => (
     `동기화된 복제본(${nodes(step.isr)})에 모두 ${records(step)}가 있습니다. 하이 워터마크가 ${withParticle(format(step.to), "으로/로")} 올라갑니다.`
   ),
   "step.deliver": (step) => (
-    step.isEarly ? `이제 컨슈머가 ${records(step)}를 읽을 수 있습니다.` : `프로듀서가 ${records(step)}의 확인 응답을 받았습니다. 이제 컨슈머가 읽을 수 있습니다.`
+    step.acks !== "all" ? `이제 컨슈머가 ${records(step)}를 읽을 수 있습니다.` : `프로듀서가 ${records(step)}의 확인 응답을 받았습니다. 이제 컨슈머가 읽을 수 있습니다.`
   ),
   "step.stop": ({ node, isLeader, hasFollowers, voters }) => (
     !hasFollowers
@@ -501,29 +497,27 @@ export default {
       ? `리더인 노드 ${subject(node)} 더 이상 응답하지 않습니다. 클러스터를 관리하는 컨트롤러가 이어받을 동기화된 복제본을 찾습니다.`
       : `노드 ${subject(node)} 더 이상 응답하지 않습니다. 동기화된 복제본으로 간주되는 동안 새 레코드는 이 노드를 기다립니다.`
   ),
-  "step.start": ({ node, hasMissed }) => (
-    `노드 ${subject(node)} 다시 실행되었습니다.${hasMissed ? " 그동안 놓친 레코드를 가져옵니다." : ""}`
+  "step.start": ({ node, isBehind }) => (
+    `노드 ${subject(node)} 다시 실행되었습니다.${isBehind ? " 리더를 따라잡아야 합니다." : ""}`
   ),
   "step.cut": ({ nodes: ids }) => `${nodes(ids)} 사이의 연결이 끊겨 서로 통신할 수 없습니다.`,
   "step.restore": ({ nodes: ids }) => `${nodes(ids)} 사이의 연결이 복구되었습니다.`,
   "step.abandon": (step) => (
-    `${records(step)}는 ${nodes(step.nodes)}에만 있었습니다. `
-    + (step.isEarly
-      ? "acks=1이어서 프로듀서는 이미 확인 응답을 받았습니다. 레코드는 이렇게 유실됩니다."
-      : "확인 응답을 받지 못한 레코드입니다.")
+    `${records(step)}는 ${nodes(step.nodes)}에 있었지만 새 리더에는 없습니다.`
+    + (step.acks === 1 ? " acks=1이어서 프로듀서는 이미 확인 응답을 받았습니다. 레코드는 이렇게 유실됩니다."
+      : step.wasCommitted ? "" : " acks=all인 프로듀서는 확인 응답을 받지 못했으므로 다시 보냅니다.")
   ),
   "step.leaderless": () => "파티션에 리더가 없습니다. 동기화된 복제본이 실행될 때까지 기다립니다.",
-  "step.elect": ({ node, watermark, isEarly }) => (
-    `노드 ${subject(node)} 새 리더가 되었습니다. 동기화되어 있었으므로 하이 워터마크(${format(watermark)}) 아래의 레코드가 모두 `
-    + `있습니다.${isEarly ? "" : " 확인 응답을 받은 레코드는 하나도 유실되지 않았습니다."}`
+  "step.elect": ({ node, watermark, isNew, isClean, losesEarly }) => (
+    `노드 ${subject(node)} ${isNew ? "새" : "다시"} 리더가 되었습니다.`
+    + (isClean ? ` 동기화되어 있었으므로 하이 워터마크(${format(watermark)}) 아래의 레코드가 모두 있습니다.` : "")
+    + (isClean && !losesEarly ? " acks=all로 확인 응답을 받은 레코드는 하나도 유실되지 않았습니다." : "")
   ),
   "step.leave": ({ node }) => `노드 ${topic(node)} 더 이상 동기화된 복제본이 아닙니다. 리더는 이 노드를 기다리지 않습니다.`,
   "step.join": ({ node }) => `노드 ${subject(node)} 리더를 따라잡아 동기화되었습니다.`,
   "step.truncate": (step) => (
-    `노드 ${subject(step.node)} 리더인 노드 ${step.leader}에 없는 ${records(step)}를 잘라 냈습니다. `
-    + (step.isEarly
-      ? "acks=1이어서 프로듀서는 이미 확인 응답을 받았고, 다시 보내지 않습니다."
-      : "프로듀서는 확인 응답을 받지 못하므로 다시 보내야 한다는 것을 압니다.")
+    `노드 ${subject(step.node)} 리더인 노드 ${step.leader}에 없는 ${records(step)}를 잘라 냈습니다.`
+    + (step.acks === 1 ? " acks=1이어서 프로듀서는 이미 확인 응답을 받았고, 다시 보내지 않습니다." : "")
   ),
 
   tryIt: "직접 해 보기",
@@ -560,7 +554,7 @@ export default {
   why: "리더에 장애가 발생해도 레코드가 유실되지 않는 이유",
   why1: "프로듀서는 사본이 만들어질 때까지 기다립니다.",
   why1Text: (isr) => (
-    `동기화된 복제본(지금은 ${nodes(isr)})이 모두 레코드를 디스크에 기록해야 확인 응답을 받습니다.`
+    `acks=all이면 동기화된 복제본(지금은 ${nodes(isr)})이 모두 레코드를 디스크에 기록해야 확인 응답을 받습니다.`
   ),
   why2: "동기화된 복제본만 리더가 될 수 있습니다.",
   why2Text: (leader, followers, canElect) => {
@@ -572,7 +566,8 @@ export default {
   },
   why3: "컨슈머는 안전한 레코드만 읽습니다.",
   why3Text: (watermark) => (
-    `하이 워터마크(지금은 ${format(watermark)})까지만 읽습니다. 그 뒤의 레코드는 아직 확인 응답을 받지 못했으므로, 유실되면 프로듀서가 다시 보냅니다.`
+    `하이 워터마크${watermark === null ? "" : `(지금은 ${format(watermark)})`}까지만 읽습니다. acks=all이면 그 뒤의 레코드는 아직 `
+    + "확인 응답을 받지 못했으므로, 유실되면 프로듀서가 다시 보냅니다."
   ),
   ledger: (count) => `여기서 쓴 레코드: ${format(count)}개가 확인 응답을 받았습니다.`,
   ledgerWaiting: (count) => `레코드 ${count}개는 아직 응답을 기다립니다.`,

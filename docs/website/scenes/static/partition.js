@@ -17,6 +17,10 @@ const HEALTHY = {
   flushed: 17,
   watermark: 16,
   delivered: 16,
+  epoch: 0,
+  epochs: [[0, 0]],
+  logs: {},
+  writes: Array.from({ length: 16 }, (_, offset) => ({ offset, epoch: 0 })),
 };
 const AFTER_FAILOVER = { ...HEALTHY, leader: 2, isr: [2, 3], down: [1], ends: { 1: 14, 2: 17, 3: 16 } };
 const AFTER_LOSS = { ...AFTER_FAILOVER, ends: { 1: 17, 2: 16, 3: 16 }, flushed: 16, abandoned: 17 };
