@@ -67,6 +67,7 @@ import asyncio
 import json
 import logging
 import socket
+from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TypeAlias, cast
@@ -106,6 +107,9 @@ STATIC: Final = Path(__file__).with_name("static")
 MAX_REQUEST_BYTES: Final = 4 << 20
 MAX_LINE_BYTES: Final = 128 << 10
 """A group's id can have 32,767 bytes, and a URL needs up to three for each."""
+CHANGE_HEADER: Final = "X-Minikafka-Change"
+"""The id of a change. If a connection breaks before the response, Chromium repeats even a POST."""
+MAX_CHANGE_IDS: Final = 1000
 GROUP: Final = "{id:[^/]+}"
 """The default pattern of a part of a path refuses braces."""
 CONFIGS: Final = "/api/configs/{kind:topic|broker|group}/{name:[^/]+}"
@@ -169,11 +173,13 @@ class UiServer:
         self._live = LiveReader(reader, self._changer)
         self._queues = QueueReader(reader)
         self._streams = Streams()
+        self._change_ids = deque[str](maxlen=MAX_CHANGE_IDS)
 
     def application(self) -> web.Application:
         """Return the web application, which closes the connections to the cluster at its end."""
         application = web.Application(
-            middlewares=[self._check, answer_errors], client_max_size=MAX_REQUEST_BYTES
+            middlewares=[self._check, self._refuse_repeats, answer_errors],
+            client_max_size=MAX_REQUEST_BYTES,
         )
         application.router.add_get("/", self._index)
         application.router.add_static("/static", STATIC)
@@ -262,6 +268,15 @@ class UiServer:
             return failure(403, "changes need the token of a UI that is not read-only", code)
         if not self._guard.may_read(request.path, request.headers, request.query):
             return failure(403, "reading needs the token: open the URL that the command printed")
+        return await handler(request)
+
+    @web.middleware
+    async def _refuse_repeats(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        """Refuse a change that has arrived before; the page then says that its result is open."""
+        if request.method not in ("GET", "HEAD") and (key := request.headers.get(CHANGE_HEADER)):
+            if key in self._change_ids:
+                return failure(409, "the connection broke after this request", "NO_SERVER")
+            self._change_ids.append(key)
         return await handler(request)
 
     async def _index(self, request: web.Request) -> web.StreamResponse:

@@ -112,10 +112,14 @@ def test_a_date_without_a_time_shows_the_records_from_that_day_on(desk):
     expect(values).to_have_text(["2 at 4"])
 
 
-def test_a_write_without_an_answer_may_have_been_made(desk):
+@pytest.mark.parametrize("is_repeated", [False, True])
+def test_a_write_without_an_answer_may_have_been_made(desk, is_repeated):
     def lose_answer(route) -> None:
         route.fetch()
-        route.abort("connectionreset")
+        if is_repeated:  # Chromium does this if it has used the connection before.
+            route.continue_()
+        else:
+            route.abort("connectionreset")
 
     page = desk.open(f"topics/{desk.topic()}")
     page.route("**/messages", lose_answer)
@@ -124,6 +128,7 @@ def test_a_write_without_an_answer_may_have_been_made(desk):
     desk.press("Write")
     expect(desk.dialog.get_by_role("alert")).to_contain_text("may or may not have been made")
     expect(page.locator(".records .value")).to_have_text(["once"])
+    assert desk.values(desk.name) == [b"once"]
 
 
 def test_partitions_without_a_commit_are_shown_beside_the_lag(desk):

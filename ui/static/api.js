@@ -81,7 +81,8 @@ function withSafeName(path) {
 
 async function request(method, path, body, signal) {
   const headers = { "X-Minikafka-Token": session.get(TOKEN) ?? "" };
-  if (body) headers["Content-Type"] = "application/json";
+  // With the id, the server recognizes a change that the browser has sent again by itself.
+  if (body) Object.assign(headers, { "Content-Type": "application/json", "X-Minikafka-Change": String(Math.random()) });
   let refusal;
   try {
     const response = await server.fetch(withSafeName(path), { method, headers, body, signal });
