@@ -227,7 +227,7 @@ async def to_end(consumer: Consumer) -> list[Any]:
 
 
 async def get_batch(consumer: Consumer) -> list[Any]:
-    return await anext(consumer.batches(COUNT - 1, timeout_ms=1))
+    return await anext(consumer.batches(2, timeout_ms=1))
 
 
 @scenes(
