@@ -43,7 +43,6 @@ LIVENESS_S = 60.0
 IN_SYNC_LOOK_EVERY_S = 0.2
 """Each look opens connections."""
 LOOK_TIMEOUT_MS = 5000
-WITNESS_PAUSE_S = 0.02
 CLEANER_BACKOFF_MS = 500
 """Short enough for several compactions during one fault."""
 
@@ -55,6 +54,9 @@ class ClusterTrial:
     compared_topics: Sequence[str] = (TOPIC, WITNESSED, "__consumer_offsets")
     """The topics whose replicas are compared in the end."""
     producers = DRIVERS
+    pause_s = 0.02
+    """Between two rounds of a witness, or two transactions of a writer."""
+    commit_pause_s = 0.0
 
     def __init__(self, directory: Path, *options: str, environment: Mapping[str, str] = {}) -> None:
         """`options` are those of `minikafka serve`, for every node."""
@@ -158,8 +160,8 @@ class ClusterTrial:
     def _begin_work(self) -> None:
         """Start everything but the producers."""
         for name, commits in self.commits.items():
-            self.load.begin(COMMITTERS[name], TOPIC, commits)
-        self.load.begin(_witness, self._witnesses)
+            self.load.begin(COMMITTERS[name], TOPIC, commits, self.commit_pause_s)
+        self.load.begin(_witness, self._witnesses, self.pause_s)
         # A witness has connected before the first fault.
         self.load.wait(lambda: any(each.events for each in self._witnesses))
 
@@ -198,9 +200,11 @@ def is_in_sync(bootstrap: str) -> bool:
     )
 
 
-def _witness(bootstrap: str, witnesses: list[Workload], stop: threading.Event) -> None:
+def _witness(
+    bootstrap: str, witnesses: list[Workload], pause_s: float, stop: threading.Event
+) -> None:
     async def run() -> None:
-        workload = Workload(bootstrap, pause_s=WITNESS_PAUSE_S)
+        workload = Workload(bootstrap, pause_s=pause_s)
         witnesses.append(workload)
         await workload.run(lambda: takewhile(lambda _: not stop.is_set(), count()))
 

@@ -43,11 +43,13 @@ class Commits(Progress):
         self.acknowledged.update(offsets)
 
 
-Commit: TypeAlias = Callable[[str, str, Commits, threading.Event], None]
-"""(bootstrap, topic, commits, stop)"""
+Commit: TypeAlias = Callable[[str, str, Commits, float, threading.Event], None]
+"""(bootstrap, topic, commits, pause_s, stop)"""
 
 
-def commit(name: str, bootstrap: str, topic: str, commits: Commits, stop: threading.Event) -> None:
+def commit(
+    name: str, bootstrap: str, topic: str, commits: Commits, pause_s: float, stop: threading.Event
+) -> None:
     """Read and commit with one of the client libraries, in an event loop of its own."""
 
     async def run() -> None:
@@ -62,6 +64,7 @@ def commit(name: str, bootstrap: str, topic: str, commits: Commits, stop: thread
                     except (client.error, TimeoutError):
                         continue  # What it read is read again, or the next commit is behind it.
                     commits.note({TopicPartition(topic, each): offsets[each] for each in offsets})
+                    await asyncio.sleep(pause_s)
 
     asyncio.run(run())
 

@@ -56,7 +56,7 @@ def faults_of(
             ledgers[producer].read(index, [value])
     allowed = () if is_idempotent else ("duplicated", "out of order")
     for each in ledgers.values():
-        assert not each.failures
+        assert not each.failures, each.failures[:10]
         assert each.acknowledged_count == each.sent_count
     faults = (fault for ledger in ledgers.values() for fault in ledger.faults())
     return [fault for fault in faults if fault.kind not in allowed]
@@ -73,9 +73,13 @@ def produce(
     ledger: Sent,
     is_idempotent: bool,
     stop: threading.Event,
+    pause_s: float = 0.0,
     **options: Any,
 ) -> None:
-    """Produce with one of the client libraries, in an event loop of its own."""
+    """Produce with one of the client libraries, in an event loop of its own.
+
+    `pause_s` is the time between two records.
+    """
 
     async def run() -> None:
         client = library(name, bootstrap)
@@ -87,6 +91,8 @@ def produce(
                     continue
                 settle = partial(ledger.settle, number)
                 await producer.send(topic, ledger.value(number), number % PARTITIONS, settle)
+                if pause_s:
+                    await asyncio.sleep(pause_s)
 
     asyncio.run(run())
 

@@ -7,8 +7,10 @@ fault N times in a row, on a cluster of its own; MINIKAFKA_CHAOS_MINUTES=N takes
 one cluster for so long. Each test prints one line of figures.
 
 Disks are replaced in a test of their own: two with --long, and with MINIKAFKA_CHAOS each of the
-three twice, in both flush modes. With --long, pairs of faults also overlap, as MINIKAFKA_SEED
-determines.
+three twice, in both flush modes.
+
+With --long, clients of four libraries also meet mixed faults, as MINIKAFKA_SEED determines: those
+of mixed_trial.py, and half of the pairs of overlapping faults (with MINIKAFKA_CHAOS, all pairs).
 """
 
 import logging
@@ -20,14 +22,16 @@ from random import Random
 
 import pytest
 
+from ..kafka import apache_kafka
 from ..support import effort
 from ..support.commands import run_process
 from . import cluster_faults
-from .cluster_faults import Fault
+from .cluster_faults import HOLD_S, KILLED_S, Fault
 from .cluster_trial import ClusterTrial
-from .overlapping_faults import PAIRS, overlap
+from .mixed_trial import MixedTrial, fill_a_disk_and_lose_responses, recreate_a_topic
+from .overlapping_faults import LASTING, PAIRS, SHORT_PAUSE_S, full_disk, kill, overlap, pause
 from .rare_faults import RARE_FAULTS, do_without, replace_disk
-from .transaction_trial import MixedTrial, TransactionTrial
+from .transaction_trial import TransactionTrial
 
 FAULTS = {**cluster_faults.FAULTS, **RARE_FAULTS}
 ROUNDS = int(os.environ.get("MINIKAFKA_CHAOS", "0"))
@@ -97,15 +101,30 @@ def test_a_cluster_outlives_its_disks(tmp_path, tell, flush):
     assert not faults, faults[:10]
 
 
+def mixed_faults(random: Random) -> list[Callable[[MixedTrial], None]]:
+    """Return the faults of a run with mixed load, in random order."""
+    pairs = PAIRS if ROUNDS else [(each, random.choice((pause, kill))) for each in LASTING]
+    coordinator_moves = random.choice([(pause, HOLD_S), (kill, KILLED_S)])
+    faults = [
+        *(partial(overlap, pair, random) for pair in pairs),
+        *([partial(fill_a_disk_and_lose_responses, random)] if full_disk in LASTING else []),
+        partial(recreate_a_topic, pause, SHORT_PAUSE_S, random),
+        partial(recreate_a_topic, *coordinator_moves, random),
+    ]
+    return random.sample(faults, len(faults))
+
+
 @pytest.mark.long
-def test_overlapping_faults_under_mixed_load_leave_a_valid_history(tmp_path, tell):
-    random = Random(effort.seed())
+def test_mixed_faults_give_no_client_a_wrong_result(tmp_path, tell):
+    if reason := apache_kafka.missing():
+        pytest.skip(reason)
+    chosen = mixed_faults(Random(effort.seed()))
     with MixedTrial(tmp_path) as trial:
-        for pair in random.sample(PAIRS, len(PAIRS)):
-            trial.suffer(partial(overlap, pair, random))
+        for fault in chosen:
+            trial.suffer(fault)
         faults = trial.finish()
     tell(
-        f"seed {effort.seed()}, {len(PAIRS)} pairs of faults: {trial.figures()}, "
+        f"seed {effort.seed()}, {len(chosen)} mixed faults: {trial.figures()}, "
         f"all clients continued within {trial.slowest_s:.1f} s"
     )
     assert not faults, faults[:10]

@@ -5,7 +5,9 @@ import pytest
 from minikafka import KafkaError
 from minikafka.protocol.errors import ErrorCode
 
+from ..support.adapters.aiokafka_client import errors as aiokafka_errors
 from ..support.adapters.confluent_client import confluent
+from ..support.adapters.java_client import JavaError
 from .transactions import PARTITIONS, ErrorCheck, Transactions
 
 
@@ -38,6 +40,9 @@ def test_transactions_are_committed_or_aborted_as_a_whole():
     [
         KafkaError.of(ErrorCode.PRODUCER_FENCED),
         confluent.KafkaException(confluent.KafkaError(confluent.KafkaError._FENCED)),
+        aiokafka_errors.ProducerFenced(),
+        aiokafka_errors.InvalidTxnState(),
+        JavaError("fenced", ErrorCode.PRODUCER_FENCED),
     ],
 )
 def test_a_fatal_error_needs_a_successor_or_an_expired_transaction(fenced):

@@ -11,12 +11,10 @@ from .cluster_trial import REPLICAS, ClusterTrial
 from .copier_process import copy_in_process
 from .progress import Progress
 from .transactions import (
-    COPIERS,
     COPIES,
     TRANSACTION_TIMEOUT_MS,
     TRANSACTIONS,
     WRITER_TIMEOUT_MS,
-    WRITERS,
     ErrorCheck,
     Transactions,
     copy,
@@ -32,10 +30,12 @@ class TransactionTrial(ClusterTrial):
     topic = TRANSACTIONS
     compared_topics = (TRANSACTIONS, COPIES, "__consumer_offsets", "__transaction_state")
     producers = {}
+    writers: Sequence[str] = ("confluent", "minikafka")
+    copiers: Sequence[str] = ("confluent", "minikafka")
 
     def __init__(self, directory: Path, *options: str, environment: Mapping[str, str] = {}) -> None:
         super().__init__(directory, *options, environment=environment)
-        self.transactions = [Transactions(name) for name in WRITERS]
+        self.transactions = [Transactions(f"writer-{name}") for name in self.writers]
         self.copied = Progress("copiers")
         """Of the whole group, because one member may make no progress; see copier_process.py."""
 
@@ -50,11 +50,11 @@ class TransactionTrial(ClusterTrial):
         create_topics(self.cluster, REPLICAS)
 
     def _begin_work(self) -> None:
-        for transactions in self.transactions:
-            client = WRITERS[transactions.name]
+        for client, transactions in zip(self.writers, self.transactions, strict=True):
             errors = ErrorCheck(WRITER_TIMEOUT_MS)
-            self.load.begin(write_transactions, client, transactions, errors)
-        for name, client in COPIERS.items():
+            self.load.begin(write_transactions, client, transactions, errors, self.pause_s)
+        for client in self.copiers:
+            name = f"copier-{client}"
             if client == "confluent":
                 self.load.begin(copy_in_process, name, self.copied)
             else:
@@ -66,26 +66,3 @@ class TransactionTrial(ClusterTrial):
         # The followers may not have the last record yet: that a copier has left its group.
         self.load.wait(lambda: not self.differing_partitions())
         return faults
-
-
-class MixedTrial(TransactionTrial):
-    """Transactions run beside the producers, committers and witnesses of a `ClusterTrial`."""
-
-    topic = ClusterTrial.topic
-    compared_topics = (*{*ClusterTrial.compared_topics, *TransactionTrial.compared_topics},)
-    producers = ClusterTrial.producers
-
-    def figures(self) -> str:
-        """Return what was done, in a few words."""
-        return f"{ClusterTrial.figures(self)}, {super().figures()}"
-
-    def _create_topics(self) -> None:
-        ClusterTrial._create_topics(self)
-        super()._create_topics()
-
-    def _begin_work(self) -> None:
-        ClusterTrial._begin_work(self)
-        super()._begin_work()
-
-    def _faults(self) -> Sequence[object]:
-        return [*ClusterTrial._faults(self), *super()._faults()]

@@ -25,8 +25,10 @@ from minikafka.sync import AdminClient
 from minikafka.testing.kafka import Kafka
 
 from ..support.adapters import library
+from ..support.adapters.aiokafka_client import errors as aiokafka_errors
 from ..support.adapters.client import next_offsets
 from ..support.adapters.confluent_client import ConfluentClient, confluent
+from ..support.adapters.java_client import JavaError
 from ..support.adapters.transactions import LibraryTransactions
 from ..support.fatal_errors import FATAL_CODES
 from .producers import PARTITIONS
@@ -35,14 +37,13 @@ from .progress import Progress
 TRANSACTIONS, COPIES = "transactions", "copies"
 ENDINGS = ("commit", "commit", "commit", "abort", "commit", "commit", "commit", "abandon")
 """The endings of the transactions of a writer, again and again."""
-PAUSE_S = 0.02
 POLL_S = 0.2
 POLL_RECORDS = 500
 TIMEOUT_S = 30.0
 TRANSACTION_TIMEOUT_MS = 10_000
 """Of copiers: the last transaction of one that failed ends soon."""
 WRITER_TIMEOUT_MS = 60_000
-"""The default transaction timeout of both clients."""
+"""The default transaction timeout of all clients."""
 SESSION_TIMEOUT_MS = 10_000
 """Of copiers: a member that failed leaves the group soon, even if its LeaveGroup request reached a
 former coordinator. Clients do not repeat that request, and the other members wait."""
@@ -54,7 +55,6 @@ COPIER_OPTIONS: Mapping[str, Mapping[str, Any]] = {
         # With a callback, a rebalance waits until the consumer is polled again.
         "on_change": lambda *_: None,
     },
-    "minikafka": {},
 }
 
 Contents: TypeAlias = Sequence[Sequence[bytes]]
@@ -128,8 +128,11 @@ class ErrorCheck:
 
 
 def _is_fatal(error: Exception) -> bool:
-    if isinstance(error, KafkaError):
+    if isinstance(error, KafkaError | JavaError):
         return error.code in FATAL_CODES
+    if isinstance(error, aiokafka_errors.KafkaError):
+        is_fenced = isinstance(error, aiokafka_errors.ProducerFenced)
+        return is_fenced or getattr(error, "errno", None) in FATAL_CODES
     cause = error.args[0]
     return cause.fatal() or cause.code() in {*FATAL_CODES, cause._FENCED, cause._FATAL}
 
@@ -152,6 +155,7 @@ def write_transactions(
     client_name: str,
     transactions: Transactions,
     errors: ErrorCheck,
+    pause_s: float,
     stop: threading.Event,
 ) -> None:
     """Write one transaction after the other; after an error, continue with a new producer.
@@ -161,7 +165,7 @@ def write_transactions(
     client = LibraryTransactions(client_name, bootstrap)
     producers = 0
     needs_producer = True
-    while needs_producer or not stop.wait(PAUSE_S):
+    while needs_producer or not stop.wait(pause_s):
         try:
             if needs_producer:
                 producers += 1
@@ -209,7 +213,7 @@ def copy(
                 enable_auto_commit=False,
                 isolation_level="read_committed",
                 session_timeout_ms=SESSION_TIMEOUT_MS,
-                **COPIER_OPTIONS[client_name],
+                **COPIER_OPTIONS.get(client_name, {}),
             ) as consumer,
             client.new_producer(
                 TIMEOUT_S, transactional_id=name, transaction_timeout_ms=TRANSACTION_TIMEOUT_MS
@@ -233,10 +237,6 @@ def copy(
             asyncio.run(copy_as_member())
         except client.error as error:
             errors.check(error)  # Its transaction was aborted, or the next producer aborts it.
-
-
-WRITERS: Mapping[str, str] = {f"writer-{name}": name for name in ("confluent", "minikafka")}
-COPIERS: Mapping[str, str] = {f"copier-{name}": name for name in COPIER_OPTIONS}
 
 
 def committed_values(bootstrap: str, topic: str) -> Contents:
@@ -288,7 +288,12 @@ def transaction_faults(bootstrap: str, writers: Iterable[Transactions]) -> list[
         stop.set()
         last.join()
     faults = [fault for writer in writers for fault in writer.faults(originals)]
-    return faults + [
+    return faults + differences(originals, copies)
+
+
+def differences(originals: Contents, copies: Contents) -> list[str]:
+    """Describe the first lost or repeated record of each partition."""
+    return [
         f"partition {partition}: {_first_difference(*both)}"
         for partition, both in enumerate(zip(originals, copies, strict=True))
         if both[0] != both[1]
