@@ -20,7 +20,8 @@ from enum import Enum
 from typing import Any, Final
 from uuid import UUID
 
-_SIMPLE: Final = frozenset({type(None), bool, int, float, str, bytes, Decimal, UUID, date})
+SIMPLE: Final = frozenset({type(None), bool, int, float, str, bytes, Decimal, UUID, date})
+"""Common classes without parts, whose own `==` is enough."""
 _CONTAINERS: Final[dict[Any, Callable[[Any], object]]] = {
     Mapping: lambda mapping: dict(mapping.items()),
     Set: set,
@@ -103,7 +104,7 @@ def _compare_dataclasses(names: tuple[str, ...], sent: Any, arrived: Any, _: boo
     for name in names:
         ours: object = getattr(sent, name, None)
         theirs: object = getattr(arrived, name, None)
-        if (kind := type(ours)) is type(theirs) and kind in _SIMPLE and ours == theirs:
+        if (kind := type(ours)) is type(theirs) and kind in SIMPLE and ours == theirs:
             continue  # Saves the calls, as in the other loops.
         if (path := difference(ours, theirs, True)) is not None:
             return f".{name}{path}"
@@ -118,7 +119,7 @@ def _compare_models(names: Iterable[str], sent: Any, arrived: Any, _: bool) -> s
         names, fields, others = (*names, *more, *other_more), fields | more, others | other_more
     for name in names:
         ours, theirs = fields.get(name, ...), others.get(name, ...)
-        if (kind := type(ours)) is type(theirs) and kind in _SIMPLE and ours == theirs:
+        if (kind := type(ours)) is type(theirs) and kind in SIMPLE and ours == theirs:
             continue
         if (path := _comparison_of(kind, type(theirs))(ours, theirs, True)) is not None:
             # This option replaces each member by its value, except in a default.
@@ -156,7 +157,7 @@ def _compare_sequences(
     others = iter(arrived)
     for index, ours in enumerate(sent):
         theirs = next(others)
-        if (kind := type(ours)) is type(theirs) and kind in _SIMPLE and ours == theirs:
+        if (kind := type(ours)) is type(theirs) and kind in SIMPLE and ours == theirs:
             continue
         if (path := _comparison_of(kind, type(theirs))(ours, theirs, is_in_object)) is not None:
             return f"[{index}]{path}"
@@ -174,7 +175,7 @@ def _compare_mappings(
         return ""
     for key in sent:
         ours, theirs = sent[key], arrived[keys[key] if keys else key]
-        if (kind := type(ours)) is type(theirs) and kind in _SIMPLE and ours == theirs:
+        if (kind := type(ours)) is type(theirs) and kind in SIMPLE and ours == theirs:
             continue
         if (path := difference(ours, theirs, is_in_object)) is not None:
             return _step_to(key) + path

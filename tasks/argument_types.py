@@ -91,7 +91,8 @@ class _Type(Conversion):
             return self.convert(value, name, _AS_IN_0_12)
         if note and key in _member_of(note, "converted", []):
             found = self.convert(value, name, _CONVERTED, job.envelope)
-            self.unset.apply(found, _member_of(note, "unset", {}).get(str(key)))
+            if "unset" in note:
+                self.unset.apply(found, _member_of(note, "unset", {}).get(str(key)))
             return found
         if (found := self.as_it_is(value)) is not _OTHER_TYPE:
             return found
@@ -143,7 +144,7 @@ class ArgumentTypes:
             if not is_plain_json(value):
                 values[place.key] = kind.parse(kind.encode(value, name))
                 note["converted"].append(place.key)
-                if unset := kind.unset.note(value):
+                if kind.unset.has_models and (unset := kind.unset.note(value)):
                     note.setdefault("unset", {})[str(place.key)] = unset
             elif kind.check_plain(value, name, place.is_certain):
                 unconverted.append(place.key)

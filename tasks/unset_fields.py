@@ -9,14 +9,23 @@ does, also after a class has renamed the field and kept an alias.
 """
 
 import functools
-from collections.abc import Callable, Iterable, Mapping, Sequence, Set
-from typing import Any, cast
+from collections.abc import Iterable, Mapping, Sequence, Set
+from typing import Any, NamedTuple, cast
 
-from ..client.comparison import family_of, field_names, is_model, parts_of
+from ..client.comparison import SIMPLE, family_of, field_names, is_model, parts_of
 
 Tree = dict[str, Any]
-_Branches = Iterable[tuple[Sequence[str], object]]
-"""The parts of a value, each with the keys that it may have in a note."""
+
+
+class _Layout(NamedTuple):
+    """What a note needs to know about a class."""
+
+    keys: dict[str, str]
+    """The key with which each field is written, by its name."""
+    names: dict[str, str]
+    """The name of the field that reads each key."""
+    is_model: bool
+    family: type | None
 
 
 class UnsetFields:
@@ -24,64 +33,62 @@ class UnsetFields:
 
     def __init__(self, field_keys: Mapping[type, Mapping[str, Sequence[str]]]) -> None:
         """`field_keys` is as in `Conversion`."""
+        self.has_models = any(map(is_model, field_keys))
         self._field_keys = field_keys
-        self._has_models = any(map(is_model, field_keys))
-        self._splitter_of = functools.lru_cache(maxsize=256)(self._new_splitter)
+        self._layout_of = functools.lru_cache(maxsize=256)(self._new_layout)
 
     def note(self, value: Any) -> Tree:
         """Return the note for a value, which is empty if all fields are set."""
+        keys, _, tracks_set, family = self._layout_of(value.__class__)
         tree: Tree = {}
-        if self._has_models and (split := self._splitter_of(kind := value.__class__)):
-            for keys, part in split(value):
-                if self._splitter_of(part.__class__) and (branch := self.note(part)):
-                    tree[keys[0]] = branch
-            if (are_set := getattr(value, "__pydantic_fields_set__", None)) is not None:
-                fields = self._keys_of(kind).items()
-                if unset := [keys[0] for name, keys in fields if name not in are_set]:
-                    tree[""] = unset
+        for name, key in keys.items():
+            if tracks_set and name not in value.__pydantic_fields_set__:
+                tree.setdefault("", []).append(key)
+            part: object = value.__dict__.get(name) if tracks_set else getattr(value, name, None)
+            if type(part) not in SIMPLE and (branch := self.note(part)):
+                tree[key] = branch
+        for key, part in _items_of(value, family) if family else ():
+            if type(part) not in SIMPLE and (branch := self.note(part)):
+                tree[str(key)] = branch
         return tree
 
     def apply(self, value: Any, note: object) -> None:
         """Mark the noted fields as unset. A part of the note that fits nothing has no effect."""
-        if not isinstance(note, dict) or not (split := self._splitter_of(value.__class__)):
+        if type(note) is not dict:
             return
         tree = cast("Tree", note)
-        for keys, part in split(value):
-            for key in keys:
-                if key in tree:
-                    self.apply(part, tree[key])
-                    break
-        if isinstance(unset := tree.get(""), list) and is_model(value.__class__):
-            for name, keys in self._keys_of(value.__class__).items():
-                if any(key in unset for key in keys):
-                    value.__pydantic_fields_set__.discard(name)
+        _, names, tracks_set, family = self._layout_of(value.__class__)
+        if family:
+            for key, part in _items_of(value, family):
+                self.apply(part, tree.get(str(key)))
+            return
+        for key, branch in tree.items():
+            if key in names:
+                self.apply(getattr(value, names[key], None), branch)
+            elif tracks_set and not key and type(branch) is list:
+                for each in cast("list[object]", branch):
+                    value.__pydantic_fields_set__.discard(names.get(str(each)))
 
-    def _keys_of(self, kind: type) -> Mapping[str, Sequence[str]]:
-        if (known := self._field_keys.get(kind)) is not None:
-            return known
+    def _new_layout(self, kind: type) -> _Layout:
+        if (fields := field_names(kind)) is None:
+            return _Layout({}, {}, False, family_of(kind))
         # The sender may pass a `Page` for a `Page[int]`, which is a subclass of it.
         similar = (keys for each, keys in self._field_keys.items() if kind in each.__bases__)
-        return next(similar, None) or {name: [name] for name in field_names(kind) or ()}
-
-    def _new_splitter(self, kind: type) -> Callable[[Any], _Branches] | None:
-        if field_names(kind) is not None:
-            fields = self._keys_of(kind).items()
-            return lambda value: [(keys, getattr(value, name, None)) for name, keys in fields]
-        if (family := family_of(kind)) is Mapping:
-            return _by_key
-        if family is Set:  # Its order differs between processes.
-            return lambda value: _by_position(sorted(value, key=_leaves_of))
-        return family and _by_position
+        known = self._field_keys.get(kind) or next(similar, None) or {}
+        keys = {name: known[name][0] if name in known else name for name in fields}
+        names = {key: name for name in fields for key in known.get(name, ())}
+        return _Layout(
+            keys, names | {key: name for name, key in keys.items()}, is_model(kind), None
+        )
 
 
-def _by_position(items: Iterable[object]) -> _Branches:
-    return [((str(index),), each) for index, each in enumerate(items)]
-
-
-def _by_key(mapping: Mapping[object, object]) -> _Branches:
-    """A key that is no string has its position instead, which JSON keeps."""
-    items = enumerate(mapping.items())
-    return [((key if type(key) is str else str(index),), each) for index, (key, each) in items]
+def _items_of(container: Any, family: type) -> Iterable[tuple[object, object]]:
+    """Return the items with their keys. A key that is no string is replaced by its position."""
+    if family is Mapping:
+        items = enumerate(cast("Mapping[object, object]", container).items())
+        return [(key if type(key) is str else index, each) for index, (key, each) in items]
+    # The order of a set differs between processes.
+    return enumerate(sorted(container, key=_leaves_of) if family is Set else container)
 
 
 def _leaves_of(value: object) -> list[str]:
