@@ -25,7 +25,7 @@ from minikafka.tasks.sqlalchemy import Outbox
 
 from ..support.waiting import DEADLINE_S
 from . import typed_app
-from .typed_app import ALL, HASHABLE, Line, Order, Size, TypedQueue, file_of, plain
+from .typed_app import ALL, HASHABLE, Line, Order, Size, TypedQueue, file_of, plain, received
 
 pytestmark = pytest.mark.slow
 
@@ -98,7 +98,7 @@ def queue(name, queues, tmp_path):
 def check_arrival(queue, sent):
     files = [queue.directory / file_of(job) for job, _ in sent]
     arrived = [pickle.loads(each.read_bytes()) for each in files]  # noqa: S301
-    assert arrived == [plain(value) for _, value in sent]
+    assert arrived == [received(value) for _, value in sent]
 
 
 def in_outbox(task, value):

@@ -35,6 +35,7 @@ class Order(BaseModel):
     id: UUID
     at: datetime
     lines: list[Line]
+    size: Size = Size.SMALL
 
 
 HASHABLE = [UUID, date, datetime, time, timedelta, Decimal, Size, Line, Point, bytes]
@@ -66,7 +67,7 @@ class TypedQueue(Queue):
         def note(value):
             if current_job().metadata.get("rejects") and not Path(self.directory, "fixed").exists():
                 raise Reject
-            Path(self.directory, file_of(current_job())).write_bytes(pickle.dumps(plain(value)))
+            Path(self.directory, file_of(current_job())).write_bytes(pickle.dumps(received(value)))
 
         if (name := repr(shape)) not in self.tasks:
             note.__annotations__["value"] = kind_of(shape)
@@ -81,6 +82,11 @@ class TypedQueue(Queue):
 def file_of(job):
     """Return the name of the file for a job's value; the id of a tick depends on the time."""
     return job.metadata.get("file", job.id)
+
+
+def received(value):
+    """Return what a task sees of a value: a job, unlike a record, also tells the unset fields."""
+    return plain(value), getattr(value, "model_fields_set", None)
 
 
 def plain(value):
