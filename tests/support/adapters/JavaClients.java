@@ -13,11 +13,17 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Scanner;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsSpec;
+import org.apache.kafka.clients.consumer.AcknowledgeType;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -28,7 +34,7 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * The producers and consumers of java_client.py, in one JVM, since that starts slowly.
+ * The clients of java_client.py, in one JVM, since that starts slowly.
  *
  * The program prints its port, and runs until its input ends. Each connection is one client, with
  * a line of JSON for each request and response. Values are in base64.
@@ -37,15 +43,19 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  */
 class JavaClients {
     private static final ObjectMapper JSON = new ObjectMapper();
+    private static final long NO_OFFSET = -1;
     /** By member id: a producer needs that of a consumer, which has another connection. */
     private static final Map<String, ConsumerGroupMetadata> memberships = new ConcurrentHashMap<>();
 
     private final BlockingQueue<List<Object>> deliveries = new LinkedBlockingQueue<>();
     private KafkaProducer<byte[], byte[]> producer;
     private KafkaConsumer<byte[], byte[]> consumer;
+    private KafkaShareConsumer<byte[], byte[]> shareConsumer;
+    private final List<ConsumerRecord<byte[], byte[]>> acquired = new ArrayList<>();
+    private Admin admin;
 
     public static void main(String[] arguments) throws IOException {
-        var server = new ServerSocket(0, 0, InetAddress.getByName("127.0.0.1"));
+        var server = new ServerSocket(0, 1000, InetAddress.getByName("127.0.0.1"));
         System.out.println(server.getLocalPort());
         new Thread(JavaClients::haltAtEndOfInput).start();
         while (true) {
@@ -81,6 +91,7 @@ class JavaClients {
 
     private Object perform(JsonNode request) throws Exception {
         String topic = request.path("topic").asText();
+        var partition = new TopicPartition(topic, request.path("partition").asInt());
         Duration timeout = Duration.ofMillis(request.path("timeout_ms").asLong());
         switch (request.get("operation").asText()) {
             case "new_producer" -> {
@@ -105,7 +116,20 @@ class JavaClients {
             case "new_consumer" -> {
                 var bytes = new ByteArrayDeserializer();
                 consumer = new KafkaConsumer<>(config(request), bytes, bytes);
-                consumer.subscribe(List.of(topic));
+            }
+            case "subscribe" -> consumer.subscribe(List.of(topic));
+            case "assign" -> consumer.assign(List.of(partition));
+            case "seek" -> consumer.seek(partition, request.get("offset").asLong());
+            case "committed" -> {
+                return offsetOf(consumer.committed(Set.of(partition)).get(partition));
+            }
+            case "end_offset" -> {
+                return consumer.endOffsets(List.of(partition)).get(partition);
+            }
+            case "offset_for_time" -> {
+                var times = Map.of(partition, request.get("timestamp_ms").asLong());
+                var found = consumer.offsetsForTimes(times).get(partition);
+                return found == null ? NO_OFFSET : found.offset();
             }
             case "poll" -> {
                 return poll(timeout, request.get("max_records").asInt());
@@ -118,6 +142,27 @@ class JavaClients {
                 return membership.memberId();
             }
             case "close_consumer" -> consumer.close();
+            case "new_share_consumer" -> {
+                var bytes = new ByteArrayDeserializer();
+                shareConsumer = new KafkaShareConsumer<>(config(request), bytes, bytes);
+                shareConsumer.subscribe(List.of(topic));
+            }
+            case "acquire" -> {
+                return acquire(timeout);
+            }
+            case "acknowledge" -> {
+                var kind = AcknowledgeType.valueOf(request.get("kind").asText());
+                shareConsumer.acknowledge(acquired.get(request.get("index").asInt()), kind);
+            }
+            case "commit_acknowledgements" -> {
+                return commitAcknowledgements();
+            }
+            case "close_share_consumer" -> shareConsumer.close();
+            case "new_admin" -> admin = Admin.create(config(request));
+            case "group_offsets" -> {
+                var partitions = request.has("topic") ? List.of(partition) : null;
+                return groupOffsets(request.get("group").asText(), partitions);
+            }
             default -> throw new IllegalArgumentException("unknown operation: " + request);
         }
         return true;
@@ -145,6 +190,37 @@ class JavaClients {
         }
         surplus.forEach(consumer::seek);
         return rows;
+    }
+
+    private List<Object> acquire(Duration timeout) {
+        List<Object> rows = new ArrayList<>();
+        acquired.clear();
+        for (var record : shareConsumer.poll(timeout)) {
+            acquired.add(record);
+            short count = record.deliveryCount().orElseThrow();
+            rows.add(List.of(record.partition(), record.offset(), count, record.value()));
+        }
+        return rows;
+    }
+
+    private List<Object> commitAcknowledgements() {
+        List<Object> failed = new ArrayList<>();
+        for (var result : shareConsumer.commitSync().entrySet()) {
+            int index = result.getKey().partition();
+            result.getValue().ifPresent(error -> failed.add(List.of(index, describe(error))));
+        }
+        return failed;
+    }
+
+    private List<Long> groupOffsets(String group, List<TopicPartition> partitions)
+            throws Exception {
+        var wanted = Map.of(group, new ListConsumerGroupOffsetsSpec().topicPartitions(partitions));
+        var found = admin.listConsumerGroupOffsets(wanted).all().get().get(group);
+        return found.values().stream().map(JavaClients::offsetOf).toList();
+    }
+
+    private static long offsetOf(OffsetAndMetadata committed) {
+        return committed == null ? NO_OFFSET : committed.offset();
     }
 
     private static Map<String, Object> config(JsonNode request) {

@@ -7,7 +7,7 @@ aiokafka_client       aiokafka, for asyncio
 minikafka_client      our own
 asyncio_client        the base of the last two
 kcat_client           the command line of librdkafka, as Debian has it; single calls only
-java_client           Apache Kafka's own, in a JVM; producers and consumers only
+java_client           Apache Kafka's own, in a JVM; no single calls
 transactions          the same transactions with each of them, and with kafkajs
 installed             where the clients in other languages are
 """

@@ -235,7 +235,7 @@ class Library(AdminClient):
     def new_share_consumer(
         self, topic: str, config: Mapping[str, Any], max_records: int | None = None
     ) -> ShareConsumer:
-        """Start a member of a share group, with Java's configs; only confluent and minikafka."""
+        """Start a member of a share group, with Java's configs; confluent, Java or ours."""
 
 
 class Listener:

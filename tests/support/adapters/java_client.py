@@ -1,4 +1,4 @@
-"""Apache Kafka's own client: producers and consumers only, which run in JavaClients.java.
+"""Apache Kafka's own client: producers and both kinds of consumer, which run in JavaClients.java.
 
 The first client starts the JVM, which then serves all clients until this process exits.
 """
@@ -20,7 +20,7 @@ from typing import Any
 
 from ...kafka import apache_kafka
 from ..waiting import DEADLINE_MS, DEADLINE_S
-from .client import Consumer, Library, Producer, Row
+from .client import Consumer, Delivery, Library, Producer, Row, ShareConsumer
 
 PROGRAM = Path(__file__).with_name("JavaClients.java")
 TURN_S = 0.05
@@ -126,7 +126,8 @@ class JavaProducer(Producer):
 class JavaConsumer(Consumer):
     def __init__(self, config: Mapping[str, Any], topic: str) -> None:
         self._java, self._topic = Connection(), topic
-        self._java.ask("new_consumer", config=config, topic=topic)
+        self._java.ask("new_consumer", config=config)
+        self._java.ask("subscribe", topic=topic)
 
     async def poll(self, timeout_ms, max_records):
         rows = self._java.ask("poll", timeout_ms=timeout_ms, max_records=max_records)
@@ -153,8 +154,28 @@ class JavaConsumer(Consumer):
             self._java.ask("close_consumer")
 
 
+class JavaShareConsumer(ShareConsumer):
+    def __init__(self, config: Mapping[str, Any], topic: str) -> None:
+        self._java = Connection()
+        self._java.ask("new_share_consumer", config=config, topic=topic)
+
+    def poll(self, timeout_ms):
+        rows = self._java.ask("acquire", timeout_ms=timeout_ms)
+        return [Delivery(*row[:3], b64decode(row[3]), index) for index, row in enumerate(rows)]
+
+    def acknowledge(self, delivery, kind):
+        self._java.ask("acknowledge", index=delivery.original, kind=kind.upper())
+
+    def commit(self):
+        return {index: error["code"] for index, error in self._java.ask("commit_acknowledgements")}
+
+    def close(self):
+        with closing(self._java):
+            self._java.ask("close_share_consumer")
+
+
 class JavaClient(Library):
-    """It has no single calls, rebalance listeners or share consumers."""
+    """It has no single calls or rebalance listeners."""
 
     name = "Java"
     error = JavaError
@@ -165,6 +186,10 @@ class JavaClient(Library):
     def new_consumer(self, topic, on_change=None, **options):
         assert on_change is None
         return JavaConsumer(self._config(options), topic)
+
+    def new_share_consumer(self, topic, config, max_records=None):
+        limit = {"max.poll.records": max_records} if max_records else {}
+        return JavaShareConsumer(self._config({**limit, **config}), topic)
 
     def _config(self, options: Mapping[str, Any]) -> dict[str, Any]:
         dotted = {name.replace("_", "."): value for name, value in options.items()}
