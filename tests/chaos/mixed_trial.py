@@ -10,6 +10,7 @@ Two faults aim at responses that another library may misread: `fill_a_disk_and_l
 
 import time
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, suppress
 from functools import partial
 from pathlib import Path
@@ -176,9 +177,11 @@ def recreate_a_topic(
     healthy = next(node for each, node in nodes.items() if each != node_id)
     with AdminClient(bootstrap_servers=healthy.bootstrap_servers) as admin:
         admin.list_topics()  # A new connection might lead to the failed node.
-        with fault(trial, node_id):
-            trial.recreated.replace(admin)
+        # The creation may wait for the failed node, which must not prolong the fault.
+        with ThreadPoolExecutor(1) as thread, fault(trial, node_id):
+            replaced = thread.submit(trial.recreated.replace, admin)
             time.sleep(time_s)
+        replaced.result()
     nodes[node_id].wait_until_ready()
     trial.wait_until_in_sync()
     faults = trial.recreated.write_and_read()
