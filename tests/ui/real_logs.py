@@ -10,7 +10,7 @@ from minikafka.docs.website.scenes.simulation import Simulation
 
 from ..support.parts import parts_of
 
-ABOUT_LOGS = re.compile(r"has fetched|has removed|[Nn]odes? [\d, and]+ had|only on")
+ABOUT_LOGS = re.compile(r"has fetched|confirms|has removed|[Nn]odes? [\d, and]+ had|only on")
 RANGE = re.compile(r"[Rr]ecords? (\d+)(?: to (\d+))?")
 NODES = re.compile(r"[Nn]odes? (\d(?:(?:, | and )\d)*)")
 
@@ -66,6 +66,8 @@ class RealLogs:
             if "has fetched" in sentence:
                 unclaimed.subtract((nodes[0], each) for each in offsets)
                 is_true = all(unclaimed[nodes[0], each] >= 0 for each in offsets)
+            elif "confirms" in sentence:
+                is_true = {*offsets} <= {each.offset for each in self._past[nodes[0]]}
             else:
                 lost = [self._lost(node, each) for node in nodes for each in offsets]
                 was_acknowledged = any(e in acknowledged for each in lost for e in each)

@@ -189,4 +189,5 @@ def simulate(browser: Browser, scene: str, **options: Any) -> Iterator[Simulated
         finally:
             for page in simulated.pages:
                 page.context.close()
+            pool.submit(simulated.simulation.loop.end).result()
             assert simulated.errors == []

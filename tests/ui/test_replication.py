@@ -273,6 +273,13 @@ def test_a_follower_fetches_no_records_that_the_leader_has_deleted(live):
     assert [each for each in last if f"fetched records {row['start_offset']} to " in each]
 
 
+def test_a_former_leader_has_not_fetched_its_own_records(live):
+    whole = REPORT | {"isr": [1, 2], "ends": {"1": 9, "2": 9}}
+    elected = {"leader": 2, "epoch": 1, "epochs": [[0, 0], [1, 10]], "ends": {"1": 10, "2": 10}}
+    found = live.page.evaluate(STEPS, [whole, elected])
+    assert found["sentences"][1:] == ["Node 1 confirms that it has record 9 on its disk."]
+
+
 def test_an_unclean_election_promises_nothing(live):
     elected = {"leader": 2, "epoch": 1, "epochs": [[0, 0], [1, 4]], "isr": [2], "ends": {"2": 4}}
     found = live.page.evaluate(STEPS, [REPORT, elected | {"flushed": 4, "watermark": 4}])

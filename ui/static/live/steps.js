@@ -167,8 +167,12 @@ function followerSteps(steps, { leader, ends, down, epochs, start = 0 }, node) {
   }
   const from = Math.max(kept, start);
   // What a node did just before it stopped would confuse after that.
-  if (to > from && !down.includes(node)) steps.add("replicate", { node, from, to }, endAt(to));
-  else steps.change(endAt(Math.max(kept, to)));
+  if (to <= from || down.includes(node)) {
+    steps.change(endAt(Math.max(kept, to)));
+    return;
+  }
+  // The records of an earlier epoch may be its own, which it wrote as the leader after its last report.
+  steps.add("replicate", { node, from, to, isFetched: from >= epochs.at(-1)[1] }, endAt(to));
 }
 
 function commitSteps(steps, { isr, watermark, start }) {

@@ -493,7 +493,11 @@ export default {
       : `Node ${step.node} has ${records(step)} on its disk.`
         + (step.hasFollowers ? " For acks=all, one copy is not enough: the leader waits for its followers." : "")
   ),
-  "step.replicate": (step) => `Node ${step.node} has fetched ${records(step)} from the leader, and has a copy on its disk.`,
+  "step.replicate": (step) => (
+    step.isFetched
+      ? `Node ${step.node} has fetched ${records(step)} from the leader, and has a copy on its disk.`
+      : `Node ${step.node} confirms that it has ${records(step)} on its disk.`
+  ),
   "step.commit": (step) => (
     `All in-sync replicas (${nodes(step.isr)}) have ${records(step)}. The high watermark rises to ${format(step.to)}.`
   ),

@@ -480,7 +480,11 @@ export default {
       : `노드 ${subject(step.node)} ${records(step)}를 디스크에 기록했습니다.`
         + (step.hasFollowers ? " acks=all이면 사본 하나로는 부족하므로 리더는 팔로워를 기다립니다." : "")
   ),
-  "step.replicate": (step) => `노드 ${subject(step.node)} 리더에게서 ${records(step)}를 가져와 디스크에 기록했습니다.`,
+  "step.replicate": (step) => (
+    step.isFetched
+      ? `노드 ${subject(step.node)} 리더에게서 ${records(step)}를 가져와 디스크에 기록했습니다.`
+      : `노드 ${subject(step.node)} ${records(step)}가 디스크에 있다고 리더에게 알렸습니다.`
+  ),
   "step.commit": (step) => (
     `동기화된 복제본(${nodes(step.isr)})에 모두 ${records(step)}가 있습니다. 하이 워터마크가 ${withParticle(format(step.to), "으로/로")} 올라갑니다.`
   ),
