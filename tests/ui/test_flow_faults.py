@@ -86,7 +86,7 @@ def test_a_lost_majority_is_named_and_the_clean_up_waits_for_it(flow):
     assert flow.page.get_by_role("alert").count() == 0
 
 
-def test_without_a_majority_the_overview_shows_no_old_lag(flow):
+def test_without_a_majority_no_page_shows_an_old_lag_or_leader(flow):
     def lags() -> list[str]:
         return flow.page.locator(".consumer-group .lag").all_text_contents()
 
@@ -96,6 +96,8 @@ def test_without_a_majority_the_overview_shows_no_old_lag(flow):
         flow.click(f"Kill: Node {node}")
     flow.until_text(".consumer-group", "last known")
     assert lags() == [UNKNOWN_LAG] * 3
+    flow.open(f"topics/{flow.request('GET', '/api/flow')['run']['topic']}/partitions")
+    flow.until_text("tbody tr:has-text('Node 3')", "not serving")
 
 
 def test_the_overview_does_not_draw_a_node_that_is_cut_off_as_empty(flow):

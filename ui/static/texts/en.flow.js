@@ -61,7 +61,7 @@ export default {
     "Follow the highlighted button.",
   ],
   "flow.say.foreign": ["This page needs a cluster of its own.", "Start one with: minikafka cluster --ui"],
-  "flow.say.outdated": ["This picture is out of date.", "The web UI does not respond, so these are the last known values."],
+  "flow.say.outdated": ["This picture is out of date.", "The page cannot update it, and shows the last known values."],
   "flow.say.stopped": ["The flow has stopped.", ""],
   "flow.say.ending": ["The flow has ended, and its topic and groups are being deleted.", "If you have stopped nodes, this waits until you start them."],
   "flow.say.resumed": ["The producer was held back, and now continues.", "It pauses when this page has not been visible for a minute."],

@@ -67,17 +67,16 @@ export class FlowView {
     const { value: { run, limits, is_allowed: isAllowed }, error } = this.#flow;
     const canChange = isAllowed && cluster.can_write && !error;
     const isLive = Boolean(run && !run.error);
-    const isServing = hasMajority(cluster);
     const button = buttons(canChange && isLive, canChange && nextAction(run, limits), (...change) => this.#send(...change));
     const [name, values, tone] = error ? ["outdated", {}, "bad"]
-      : isAllowed ? describe(run, limits, obstacleIn(cluster), isServing) : ["foreign"];
+      : isAllowed ? describe(run, limits, obstacleIn(cluster), hasMajority(cluster)) : ["foreign"];
     const [what, why, advice] = t(`flow.say.${name}`, values);
     const text = [what, [why, canChange && advice].filter(Boolean).join(" ")];
     const language = currentLanguage();
     if (this.#spoken.name !== name || this.#spoken.language !== language || RESULTS.includes(name)) {
       this.#spoken = { name, language, text };
     }
-    const shown = run ? { ...run, partitions: run.partitions.map((each) => ({ ...withRunningLeader(each, cluster), isServing })) } : NO_RUN;
+    const shown = run ? { ...run, partitions: run.partitions.map((each) => withRunningLeader(each, cluster)) } : NO_RUN;
     queueMicrotask(this.#keepFocus);
     return [title, h("div", { key: "flow", class: isLive && !error ? "flow" : "flow resting" },
       h("div", { class: "headline" },

@@ -107,10 +107,13 @@ export function obstacleIn(cluster) {
   return cluster.links?.length ? t("wait.link", ...cluster.links[0]) : t("wait.replicas");
 }
 
-/** Return a partition without its leader if that does not run: the metadata name it until a controller replaces it. */
+/**
+ * Return a partition without its leader if that does not run, and whether a leader `isServing`. The metadata
+ * name the last one until a controller replaces it.
+ */
 export function withRunningLeader(partition, cluster) {
   const isDown = cluster?.nodes.some(({ id, state: found }) => id === partition.leader && found !== "running");
-  return isDown ? { ...partition, leader: null } : partition;
+  return { ...partition, leader: isDown ? null : partition.leader, isServing: !cluster || hasMajority(cluster) };
 }
 
 /** Return a badge if the node is the controller. */

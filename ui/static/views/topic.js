@@ -133,7 +133,9 @@ function partitionTable(name, app) {
     {
       title: "leaderTitle",
       value: (row) => row.leader,
-      cell: (row) => (row.leader === null ? state("error", t("noLeader")) : t("node", row.leader)),
+      cell: ({ leader, isServing }) => (
+        leader === null ? state("error", t("noLeader")) : [t("node", leader), !isServing && [" ", state("error", t("cluster.refusing"))]]
+      ),
     },
     { title: "replicas", cell: (row) => row.replicas.map((node) => replica(node, row)) },
     numberColumn("offsets", "end_offset", {
