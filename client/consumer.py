@@ -664,6 +664,9 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
                 "listener's on_partitions_assigned, or use assign() instead of subscribing"
             )
         self._subscription.seek(name, offset)
+        postponed = self._postponed and self._postponed[0].get(name)
+        if postponed and offset < postponed.offset:
+            self._drop_postponed([name])  # The program tries these records again.
         if self._running is not None and self._running.group is not None:
             self._running.group.note_seek(name)
         self._wake()

@@ -116,7 +116,9 @@ class Ends:
         end = self.offsets.get(state.name)
         if end is None or state.position is None:
             return False
-        return state.position >= end or (state.is_drained and state.fetch_offset >= end)
+        if self._time_ms is not None and state.position >= end:  # perhaps in the middle of a batch
+            return True
+        return state.position == end or (state.is_drained and state.is_fetched_to_end)
 
     async def _check_transactions(
         self, running: ConsumerSession, unread: list[PartitionState]
@@ -140,7 +142,7 @@ class Ends:
         names = sorted(each.name for each in unread)
         self._stable |= await offsets_at(network, names, timeout_ms, READ_COMMITTED)
         # A fetch may have reached the end meanwhile.
-        if are_hidden() and all(self._stable[name] < self.offsets[name] for name in names):
+        if are_hidden() and not any(each.fetch_offset >= each.end for each in unread):
             raise await open_transaction(network, names[0], self._stable[names[0]])
 
     async def _why_incomplete(self, running: ConsumerSession) -> str:

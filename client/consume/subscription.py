@@ -217,6 +217,7 @@ class PartitionState:
         "has_moving_start",
         "high_watermark",
         "is_in_flight",
+        "is_in_range",
         "is_paused",
         "last_commit",
         "last_error",
@@ -272,6 +273,8 @@ class PartitionState:
         """The position before the collected records."""
         self.end = sys.maxsize
         """Batches from this offset on are not buffered; see `ends`."""
+        self.is_in_range = False
+        """Whether a fetch has succeeded since the position and the end were set."""
         self.start: OffsetAndMetadata | None = None
         """The commit at which reading has started; None if the position was set otherwise since."""
         self.batches: deque[tuple[bytes, BatchHeader, bool]] = deque()
@@ -331,6 +334,14 @@ class PartitionState:
         return self.decoding is None and not self.batches
 
     @property
+    def is_fetched_to_end(self) -> bool:
+        """Return whether nothing is left to fetch before `end`.
+
+        A position beyond it may be out of range, which only a fetch shows.
+        """
+        return self.fetch_offset == self.end or (self.fetch_offset > self.end and self.is_in_range)
+
+    @property
     def has_records(self) -> bool:
         """Return whether the consumer can take records now."""
         if self.is_paused or not self.limit:
@@ -376,6 +387,7 @@ class PartitionState:
 
     def end_at(self, end: int) -> None:
         """Set `end`, and drop the batches that were fetched beyond it."""
+        self.is_in_range &= end == self.end
         self.end = end
         while self.batches and self.batches[-1][1].base_offset >= end:
             batch, header, _ = self.batches.pop()
@@ -417,6 +429,7 @@ class PartitionState:
     def forget(self) -> None:
         """Drop the fetched records, the error, and the responses to requests in flight."""
         self.seeks += 1
+        self.is_in_range = False
         self.start = self.missing_offset = None
         self.batches.clear()
         self.buffered_bytes = 0

@@ -146,6 +146,14 @@ def test_an_open_transaction_is_named_and_the_loop_can_go_on(
         assert values(records) == [3]
 
 
+def test_a_committed_offset_beyond_the_log_is_no_end(orders, new, to_end):
+    orders.write(4)
+    with sync.Consumer(**orders.options) as consumer:
+        consumer.commit({TopicPartition(orders.name, 0): 100})
+    with new() as consumer:
+        assert values(to_end(consumer)) == [0, 1, 2, 3]
+
+
 def test_partitions_that_the_metadata_lacks_are_read(orders, new):
     with new(group_id=None) as consumer:
         assert list(consumer.until_end()) == []
@@ -351,6 +359,18 @@ def test_a_commit_in_a_handler_takes_effect_when_the_program_goes_on(orders, new
             assert orders.committed() == {0: 2}
     assert orders.committed() == {0: 2}
     assert WARNING not in caplog.text
+
+
+def test_a_seek_back_drops_the_postponed_commit(orders, new):
+    orders.write(2, partitions=1)
+    with new() as consumer:
+        try:
+            raise OSError(consumer.getone())
+        except OSError:
+            consumer.commit()
+            consumer.seek((orders.name, 0), 0)
+        assert consumer.getone().value == 0
+    assert orders.committed() == {}
 
 
 def test_an_exception_from_before_the_read_postpones_nothing(orders, new):
