@@ -47,6 +47,7 @@ class _Wait:
             allow_auto_topic_creation=False,
         )
         self.responses: dict[int, MetadataResponse] = {}
+        self.awaited: Collection[int] = ()
         self.asked: set[int] = set()
         """The replicas that are not to be asked now: a request or a pause is in progress."""
 
@@ -117,6 +118,7 @@ class Confirmations:
         if not awaited:
             self._end(wait, leads=awaited is not None)
             return
+        wait.awaited = awaited
         for replica in sorted(awaited - wait.asked):
             wait.asked.add(replica)
             answered, is_useful = partial(self._answered, wait, replica), partial(is_alive, replica)
@@ -126,7 +128,7 @@ class Confirmations:
         if response is not None:
             wait.responses[replica] = response
         self._review(wait)
-        if wait in self._waits:
+        if wait in self._waits and (response is None or replica in wait.awaited):
             self._loop.call_later(RETRY_S, self._ask_again, wait, replica)
 
     def _ask_again(self, wait: _Wait, replica: int) -> None:
