@@ -15,9 +15,10 @@ Two clients misread Kafka's response of a node that does not coordinate the grou
   and skips its backlog. So the versions with one group repeat the error in each partition, or in a
   placeholder if the request names none.
 - After NOT_COORDINATOR, librdkafka's consumer never asks again, and so reads nothing. Its admin
-  client crashes (librdkafka issue 5040). Both cope with a closed connection, so they get that.
+  client crashes (librdkafka issue 5040). `_refuse_librdkafka` has the response that suits both.
 """
 
+import asyncio
 from collections.abc import Collection, Coroutine, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
@@ -54,6 +55,12 @@ FIRST_VERSION_BY_ID = 10
 NOTHING = CommittedOffset(NO_OFFSET, NO_EPOCH, "", 0)
 PLACEHOLDER = "", (-1,)
 """A topic and its partitions that cannot exist, to carry the error of a group."""
+ASK_AGAIN = CommittedOffset(-1000, NO_EPOCH, "", 0)
+"""What librdkafka gets beside UNSTABLE_OFFSET_COMMIT: its RD_KAFKA_OFFSET_STORED. If its assignment
+has changed since the request, it starts at the offset of the response despite the error. From this
+one it asks again, whereas -1 would reset its position (`rd_kafka_assignment_apply_offsets`)."""
+CLOSE_DELAY_S = 0.2
+"""Time for the responses to leave before librdkafka's connection is closed."""
 
 
 class RequestedTopic(NamedTuple):
@@ -71,6 +78,10 @@ class GroupOffsets(NamedTuple):
     offsets: Offsets
     access: Access
     unstable: Collection[TopicPartition] = ()
+    withheld: CommittedOffset = NOTHING
+    """Stands for an offset that the client should ask for again."""
+    refusal: ErrorCode = ErrorCode.NONE
+    """The error for all partitions, beside that of the group."""
 
     def by_topic(self) -> list[tuple[str, Sequence[int]]]:
         """Return the partitions with offsets, of the topics that the client may describe."""
@@ -78,11 +89,13 @@ class GroupOffsets(NamedTuple):
         return [each for each in topics if self.access.allows(DESCRIBE, TOPIC, each[0])]
 
     def read(self, topic: str, index: int) -> tuple[CommittedOffset, ErrorCode]:
-        """Return the committed offset of a partition, or NOTHING and why it is withheld."""
+        """Return the committed offset of a partition, or a substitute and why it is withheld."""
+        if self.refusal:
+            return self.withheld, self.refusal
         if error := self.access.refuse(DESCRIBE, TOPIC, topic):
             return NOTHING, error
         if (topic, index) in self.unstable:
-            return NOTHING, ErrorCode.UNSTABLE_OFFSET_COMMIT
+            return self.withheld, ErrorCode.UNSTABLE_OFFSET_COMMIT
         return self.offsets.find(topic, index) or NOTHING, ErrorCode.NONE
 
 
@@ -134,7 +147,7 @@ def _fetch(
             OffsetFetchResponseTopic(
                 name=name,
                 partitions=[
-                    _old_partition(index, *found.read(name, index), error) for index in partitions
+                    _old_partition(index, *found.read(name, index)) for index in partitions
                 ],
             )
             for name, partitions in asked
@@ -150,29 +163,46 @@ def _find(
     context: Context,
     errors: Mapping[str, ErrorCode],
 ) -> tuple[ErrorCode, GroupOffsets]:
-    access = exchange.session.access
+    access, is_librdkafka = exchange.session.access, exchange.session.is_librdkafka
     found = errors.get(group_id) or context.groups.find(group_id)
-    if found is ErrorCode.NOT_COORDINATOR and exchange.session.is_librdkafka:
-        exchange.close(f"this broker does not coordinate the group {shown(group_id)}")
     if isinstance(found, ErrorCode):
-        return found, GroupOffsets(Offsets(), access)
+        if is_librdkafka:
+            return _refuse_librdkafka(group_id, found, exchange)
+        refusal = found if exchange.version < FIRST_VERSION_WITH_GROUPS else ErrorCode.NONE
+        return found, GroupOffsets(Offsets(), access, refusal=refusal)
     if found is not None and (error := found.group.check_fetch(sender)):
         return error, GroupOffsets(Offsets(), access)
     offsets = Offsets() if found is None else found.offsets
-    return ErrorCode.NONE, GroupOffsets(
-        offsets, access, offsets.pending() if require_stable else ()
-    )
+    unstable = offsets.pending() if require_stable else ()
+    withheld = ASK_AGAIN if is_librdkafka else NOTHING
+    return ErrorCode.NONE, GroupOffsets(offsets, access, unstable, withheld)
+
+
+def _refuse_librdkafka(
+    group_id: str, error: ErrorCode, exchange: Exchange
+) -> tuple[ErrorCode, GroupOffsets]:
+    """Make its consumer ask again, and give its admin client an error that it survives.
+
+    The consumer looks for the coordinator when its connection closes. But it needs the response
+    first: if its assignment has changed, it repeats only requests with unstable offsets.
+    """
+    if error is ErrorCode.NOT_COORDINATOR:
+        reason = f"this broker does not coordinate the group {shown(group_id)}"
+        asyncio.get_running_loop().call_later(CLOSE_DELAY_S, exchange.close, reason)
+    access, refusal = exchange.session.access, ErrorCode.UNSTABLE_OFFSET_COMMIT
+    found = GroupOffsets(Offsets(), access, withheld=ASK_AGAIN, refusal=refusal)
+    return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, found
 
 
 def _old_partition(
-    index: int, committed: CommittedOffset, error: ErrorCode, group_error: ErrorCode
+    index: int, committed: CommittedOffset, error: ErrorCode
 ) -> OffsetFetchResponsePartition:
     return OffsetFetchResponsePartition(
         partition_index=index,
         committed_offset=committed.offset,
         committed_leader_epoch=committed.leader_epoch,
         metadata=committed.metadata,
-        error_code=group_error or error,
+        error_code=error,
     )
 
 
@@ -185,10 +215,11 @@ def _fetch_group(
 ) -> OffsetFetchResponseGroup:
     sender = Identity(group.member_id or "", None, group.member_epoch)
     error, found = _find(group.group_id, sender, require_stable, exchange, context, errors)
-    if error:
+    if error and not found.refusal:
         return OffsetFetchResponseGroup(group_id=group.group_id, topics=[], error_code=error)
     return OffsetFetchResponseGroup(
         group_id=group.group_id,
+        error_code=error,
         topics=[
             OffsetFetchResponseTopics(
                 name=wanted.name,

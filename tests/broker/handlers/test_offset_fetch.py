@@ -135,7 +135,7 @@ async def test_up_to_version_7_a_partition_has_the_error_of_the_group(
 
 @pytest.mark.parametrize(
     ("software", "error"),
-    [("apache-kafka-java", NOT_COORDINATOR), ("minikafka", LOADING), ("librdkafka", LOADING)],
+    [("apache-kafka-java", NOT_COORDINATOR), ("minikafka", LOADING)],
 )
 async def test_from_version_8_on_only_the_group_has_its_error(
     node: ServedNode, software: str, error: ErrorCode
@@ -147,13 +147,19 @@ async def test_from_version_8_on_only_the_group_has_its_error(
     assert (group.error_code, group.topics) == (error, [])
 
 
-@pytest.mark.parametrize("is_named", [False, True])
+@pytest.mark.parametrize("error", [NOT_COORDINATOR, LOADING])
 @pytest.mark.parametrize("version", [7, 9])
-async def test_librdkafka_gets_a_closed_connection_in_place_of_not_coordinator(
-    node: ServedNode, version: int, is_named: bool
+async def test_librdkafka_is_told_to_ask_again_and_loses_its_connection_to_a_former_coordinator(
+    node: ServedNode, version: int, error: ErrorCode
 ) -> None:
+    """tests/compat/test_committed_offsets.py shows what it does then."""
     await commit(node)
-    refuse(node, NOT_COORDINATOR)
+    refuse(node, error)
     client = await connect(node, "confluent-kafka-python")
-    client.send(request_of(version, is_named=is_named), version)
-    assert await client.closed_by_peer() == b""
+    answer = await client.call(request_of(version, is_named=True), version)
+    (group,) = answer.groups or [answer]
+    assert group.error_code == LOADING
+    partitions = [(each.committed_offset, each.error_code) for each in group.topics[0].partitions]
+    assert partitions == [(-1000, ErrorCode.UNSTABLE_OFFSET_COMMIT)] * 2
+    if error is NOT_COORDINATOR:
+        assert await client.closed_by_peer() == b""
