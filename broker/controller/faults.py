@@ -8,8 +8,10 @@ newest records to become complete. The broker repeats its report until then.
     damaged    in the ISR or the ELR
     no room    in the ISR, on a broker that has room. So leadership does not circle if all are full
 
-The partition gets a new leader epoch even if it keeps its leader. That fences the fetches which the
-replica has sent before: otherwise one of them could put it back into the ISR when it is empty.
+After damage, the partition gets a new leader epoch even if it keeps its leader. That fences the
+fetches which the replica has sent before: otherwise one of them could put it back into the ISR when
+it is empty. A follower without room keeps its records, and the epoch stays: a new one would fail
+the requests of clients that know the old one, and make a coordinator load its state again.
 """
 
 from collections.abc import Set
@@ -67,6 +69,8 @@ def _without_replica(
     )
     isr = tuple(each for each in before.isr if each != broker_id)
     after = update_partition(before, replace(before, isr=isr), rules)
+    if not fault.is_damaged:
+        return after
     return replace(
         after, leader_epoch=before.leader_epoch + 1, partition_epoch=before.partition_epoch + 1
     )

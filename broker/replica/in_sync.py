@@ -85,6 +85,7 @@ class Follower:
         "advanced_ms",
         "broker_epoch",
         "caught_up_ms",
+        "join_offset",
         "log_end_offset",
         "purged_offset",
         "sent_offset",
@@ -95,6 +96,8 @@ class Follower:
         self.broker_epoch = UNKNOWN
         self.caught_up_ms = caught_up_ms
         """The last time (monotonic) at which the follower had all records."""
+        self.join_offset = 0
+        """The offset that it must reach before it joins the ISR again."""
         self.advanced_ms = NEVER_MS
         """The last time (monotonic) at which the follower's log end offset changed."""
         self.purged_offset: int | None = None
@@ -181,10 +184,16 @@ class InSync:
         """Return the minimum ISR size for acks=all, limited to the number of replicas."""
         return min(min_insync_replicas, len(self.followers) + 1)
 
-    def update(self, image: "PartitionImage", now_ms: int) -> None:
+    def update(self, image: "PartitionImage", leader_end_offset: int, now_ms: int) -> None:
         """Apply new partition metadata from the controller within this leader epoch."""
         self._set_followers(image, now_ms)
         if image.partition_epoch > self.partition_epoch:
+            kept = self.isr if self.proposal is None else self.proposal.isr
+            for replica_id in {*kept}.intersection(self.isr, self.followers) - {*image.isr}:
+                # A running follower that the controller removes by itself could not write a batch.
+                # It still looks caught up, so it would hold the high watermark and rejoin at once.
+                if self._may_join(replica_id, follower := self.followers[replica_id]):
+                    follower.caught_up_ms, follower.join_offset = NEVER_MS, leader_end_offset
             self.isr = image.isr
             self.partition_epoch = image.partition_epoch
             self.proposal = None
@@ -252,6 +261,8 @@ class InSync:
         # the high watermark. But a new leader's high watermark may lag behind its predecessor's,
         # which can be as high as the start of this epoch (KAFKA-7128).
         if follower.log_end_offset < max(high_watermark, self._epoch_start):
+            return False
+        if follower.log_end_offset < follower.join_offset:
             return False
         if not self._may_join(replica_id, follower):
             return False

@@ -25,6 +25,7 @@ from minikafka.broker.node.node import Node
 from minikafka.broker.replica.partition import Partition
 from minikafka.broker.runtime.process import WallClock
 from minikafka.protocol.api import response_class
+from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.create_topics import (
     CreateTopicsRequest,
     CreateTopicsRequestConfig,
@@ -218,10 +219,13 @@ class ServedNode:
         assert found is not None
         return found
 
-    async def connect(self) -> RawClient:
-        """Open another connection, which is closed with the node."""
+    async def connect(self, software: str = "") -> RawClient:
+        """Open another connection, which is closed with the node; it may name its software."""
         client = await RawClient.connect(self.address)
         self._clients.append(client)
+        if software:
+            request = ApiVersionsRequest(client_software_name=software, client_software_version="1")
+            await client.call(request, 3)
         return client
 
     async def call(self, request: Any, version: int | None = None) -> Any:

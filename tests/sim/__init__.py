@@ -45,6 +45,7 @@ runner      the command line of all simulations with seeds
 search      runs these worlds with it, for `python -m tests.sim`
 scenario    a world without clients and random faults, which a test drives step by step
 three_nodes three nodes with one partition, without checks of invariants
+succession  such nodes, one of which keeps leading beside its successor
 watch       checks invariants during the run
 leases      checks what replaced leaders do, and counts the extensions of leases
 fencing     tracks the owners of transactional ids, which explains fatal errors

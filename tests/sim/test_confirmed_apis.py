@@ -30,8 +30,9 @@ from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.schema import schema_of
 
 from ..broker.in_process import batch_of, fetch_request, produce_request
+from ..support.parts import parts_of
 from .machine import Machine
-from .test_former_leaders import FormerLeader, begin_transaction
+from .succession import FormerLeader, begin_transaction
 
 NOT_LEADER, NOT_COORDINATOR = ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_COORDINATOR
 
@@ -185,5 +186,23 @@ def test_a_failed_follower_only_delays_them(fail):
                 [NewTopic(f"t{index}", replica_assignments=assignments)]
             )
             await asyncio.sleep(3)
+
+    Asked().run(test)
+
+
+def test_a_follower_without_room_for_a_batch_leaves_the_isr_once_and_in_the_same_epoch():
+    """A new leader epoch would fail the requests in progress."""
+
+    async def test(nodes: Asked) -> None:
+        await nodes.prepare()
+        leader = nodes.replica(nodes.old.config.node_id)
+        nodes.new.fill_disk(is_full=True, min_bytes=5000)
+        await nodes.producer.send_and_wait("orders", bytes(6000))
+        assert (len(leader.isr), leader.leader_epoch) == (2, 0)
+        await nodes.check(leads=True)
+        nodes.new.fill_disk(is_full=True, min_bytes=10_000)  # Too little for the trial write.
+        await nodes.checks(10)
+        assert parts_of(nodes.new.node).replicas.faults.is_full
+        assert (len(leader.isr), leader.leader_epoch, leader.partition_epoch) == (3, 0, 2)
 
     Asked().run(test)

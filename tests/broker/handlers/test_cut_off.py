@@ -4,21 +4,13 @@ import pytest
 
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC
 from minikafka.broker.peers.leaders import find_partition_of
-from minikafka.protocol.api.api_versions import ApiVersionsRequest
 from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.metadata import MetadataRequest
 
 from ...support.parts import parts_of
-from ..in_process import RawClient, ServedNode, fetch_request
+from ..in_process import ServedNode, fetch_request
 from .following import follow
 from .other_brokers import change, register
-
-
-async def connect(node: ServedNode, software: str) -> RawClient:
-    client = await node.connect()
-    request = ApiVersionsRequest(client_software_name=software, client_software_version="1")
-    await client.call(request, 3)
-    return client
 
 
 def cut_off(node: ServedNode, *, has_lease: bool = False, has_controller: bool = False) -> None:
@@ -46,7 +38,7 @@ async def test_the_successor_is_the_next_replica_in_sync(
     change(node, "orders", 0, replicas=[1, 2, 3, 4], isr=[1, 3, 4])
     change(node, "orders", 1, replicas=[1, 2], isr=[1])
     change(node, "orders", 2, replicas=[1, 2, 3], isr=[1, 2, 3], leader=2)
-    client = await connect(node, software)
+    client = await node.connect(software)
     cut_off(node, **state)
     (topic,) = (await client.call(MetadataRequest(topics=None))).topics
     leaders = [(each.leader_id, each.leader_epoch) for each in topic.partitions]
@@ -54,7 +46,7 @@ async def test_the_successor_is_the_next_replica_in_sync(
 
 
 async def test_the_successor_is_named_as_the_coordinator_too(node: ServedNode) -> None:
-    client, request = await connect(node, "librdkafka"), FindCoordinatorRequest(key="billing")
+    client, request = await node.connect("librdkafka"), FindCoordinatorRequest(key="billing")
     assert (await client.call(request, 3)).node_id == 1
     register(node, 2)
     partition = find_partition_of(parts_of(node.node).controller.image, OFFSETS_TOPIC, "billing")

@@ -16,7 +16,6 @@ from minikafka.protocol.primitives import ZERO_UUID
 from ...support.parts import parts_of
 from ..in_process import ServedNode
 from .group_member import GROUP, RawMember
-from .test_cut_off import connect
 
 NOT_COORDINATOR, LOADING = ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
@@ -142,7 +141,7 @@ async def test_from_version_8_on_only_the_group_has_its_error(
 ) -> None:
     await commit(node)
     refuse(node, error)
-    client = await connect(node, software)
+    client = await node.connect(software)
     (group,) = (await client.call(request_of(9, is_named=True), 9)).groups
     assert (group.error_code, group.topics) == (error, [])
 
@@ -155,7 +154,7 @@ async def test_librdkafka_is_told_to_ask_again_and_loses_its_connection_to_a_for
     """tests/compat/test_committed_offsets.py shows what it does then."""
     await commit(node)
     refuse(node, error)
-    client = await connect(node, "confluent-kafka-python")
+    client = await node.connect("confluent-kafka-python")
     answer = await client.call(request_of(version, is_named=True), version)
     (group,) = answer.groups or [answer]
     assert group.error_code == LOADING

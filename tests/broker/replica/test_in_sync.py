@@ -76,7 +76,9 @@ class Leader:
         """Apply the proposal, which the controller has committed."""
         proposal = self.proposal
         assert not self.in_sync.answered(proposal, ErrorCode.NONE)
-        self.in_sync.update(image(proposal.isr, proposal.partition_epoch + 1), self.now_ms)
+        self.in_sync.update(
+            image(proposal.isr, proposal.partition_epoch + 1), self.end, self.now_ms
+        )
         self.advance()
 
     def refuse(self, error: ErrorCode) -> bool:
@@ -135,6 +137,10 @@ def carry_out(leader: Leader, step: str) -> None:
             leader.shrink()
         case ["done"]:
             leader.answer()
+        case ["controller", "sets", isr]:
+            changed = image(members(isr), leader.in_sync.partition_epoch + 1)
+            leader.in_sync.update(changed, leader.end, leader.now_ms)
+            leader.advance()
         case ["refused"]:
             leader.refuse(ErrorCode.INELIGIBLE_REPLICA)
         case ["fence", broker]:
@@ -173,9 +179,9 @@ def test_a_decided_proposal_stays_until_the_metadata_arrives(
     leader.fetch(3, 10)
     assert not leader.refuse(error)
     assert leader.in_sync.maximal_isr == {1, 2, 3}
-    leader.in_sync.update(image((1, 2), 7), leader.now_ms)
+    leader.in_sync.update(image((1, 2), 7), leader.end, leader.now_ms)
     assert leader.in_sync.maximal_isr == {1, 2, 3}, "that is not news"
-    leader.in_sync.update(image((1, 3), 8), leader.now_ms)
+    leader.in_sync.update(image((1, 3), 8), leader.end, leader.now_ms)
     assert leader.in_sync.maximal_isr == {1, 3}
 
 
@@ -200,8 +206,8 @@ def test_a_response_older_than_the_metadata_is_ignored() -> None:
     leader = Leader((1, 2))
     leader.fetch(3, 10)
     proposal = leader.proposal
-    leader.in_sync.update(image((1, 2, 3), 8), leader.now_ms)
-    leader.in_sync.update(image((1, 3), 9), leader.now_ms)
+    leader.in_sync.update(image((1, 2, 3), 8), leader.end, leader.now_ms)
+    leader.in_sync.update(image((1, 3), 9), leader.end, leader.now_ms)
     assert not leader.in_sync.answered(proposal, ErrorCode.NONE)
     assert leader.in_sync.isr == (1, 3)
 
@@ -256,7 +262,7 @@ def test_replicas_come_and_go_within_a_leader_epoch() -> None:
     leader = Leader()
     leader.fetch(2, 10)
     moved = PartitionImage(0, (1, 2, 4), (1, 2), 1, 5, 8)
-    leader.in_sync.update(moved, leader.now_ms)
+    leader.in_sync.update(moved, leader.end, leader.now_ms)
     assert list(leader.in_sync.followers) == [2, 4]
     assert leader.in_sync.followers[2].log_end_offset == 10
     leader.advance()
