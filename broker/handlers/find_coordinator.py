@@ -45,7 +45,9 @@ def handle(
     closes the connection if the client should ask another broker: this one might name itself for
     ever, and then refuse each request.
     """
-    if context.replicas.lacks_metadata():
+    # aiokafka, which sends no name, asks a random broker each time. A closed connection would end
+    # its transactional producer, so it gets COORDINATOR_NOT_AVAILABLE in place of this broker.
+    if context.replicas.lacks_metadata() and exchange.session.software:
         exchange.close("this broker cannot store new metadata, so its own may be out of date")
         return None
     image, name = context.controller.image, find_topic_of(request.key_type)
@@ -90,7 +92,8 @@ def _find(key: str, key_type: int, exchange: Exchange, context: Context) -> Coor
     partition = find_partition_of(context.controller.image, name or "", key)
     broker_id = NO_NODE if partition is None else likely_leader(partition, exchange, context)
     endpoint = alive_endpoint(broker_id, exchange, context)
-    if endpoint is None:
+    is_unfit = broker_id == context.config.node_id and context.replicas.lacks_metadata()
+    if endpoint is None or is_unfit:
         error = ErrorCode.COORDINATOR_NOT_AVAILABLE
         return Coordinator(key=key, error_code=error, error_message=error.message)
     node_id, host, port = endpoint

@@ -107,3 +107,14 @@ async def test_without_a_controller_no_coordinator_is_available(node: ServedNode
     answer = await node.call(FindCoordinatorRequest(key="billing"), 3)
     assert (answer.error_code, answer.node_id) == (ErrorCode.COORDINATOR_NOT_AVAILABLE, -1)
     assert answer.error_message
+
+
+async def test_a_broker_that_cannot_store_metadata_never_names_itself(node: ServedNode) -> None:
+    """Clients that stay with one broker lose their connection; aiokafka would not survive that."""
+    request = FindCoordinatorRequest(key="billing")
+    await node.call(request, 1)
+    parts_of(node.node).replicas.lacks_metadata = lambda: True
+    assert (await node.call(request, 1)).error_code == ErrorCode.COORDINATOR_NOT_AVAILABLE
+    client = await node.connect("librdkafka")
+    client.send(request, 1)
+    assert await client.closed_by_peer() == b""
