@@ -15,6 +15,7 @@ The keys of consumer groups and share groups are here too; see `modern/records.p
 returns None for other kinds of keys; the log keeps their records unchanged.
 """
 
+from functools import lru_cache
 from struct import Struct
 from typing import NamedTuple
 
@@ -24,6 +25,7 @@ from ...protocol.primitives import INT32, INT64, STRING, UUID, ZERO_UUID, Protoc
 from .offsets import CommittedOffset
 
 _VERSION = Struct(">h")
+_PARTITION = Struct(">i")
 _NO_KEY = -1
 _OFFSET_KEYS = (0, 1)
 _GROUP_KEY = 2
@@ -86,8 +88,14 @@ def modern_key(record_type: int, group_id: str, name: str | None = None) -> byte
 
 def offset_key(group_id: str, topic: str, partition: int) -> bytes:
     """Encode the key of a committed offset."""
-    key = OffsetCommitKey(group=group_id, topic=topic, partition=partition)
-    return encode_versioned(key, _OFFSET_KEYS[-1])
+    return _offset_key_start(group_id, topic) + _PARTITION.pack(partition)
+
+
+@lru_cache(16)
+def _offset_key_start(group_id: str, topic: str) -> bytes:
+    """Encode a key without its last field; a commit often has many partitions of one topic."""
+    key = OffsetCommitKey(group=group_id, topic=topic, partition=0)
+    return encode_versioned(key, _OFFSET_KEYS[-1])[: -_PARTITION.size]
 
 
 def group_key(group_id: str) -> bytes:
