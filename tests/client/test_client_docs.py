@@ -2,6 +2,7 @@
 
 import ast
 import asyncio
+import contextlib
 import inspect
 import re
 from pathlib import Path
@@ -31,16 +32,50 @@ def name(example: tuple[int, str]) -> str:
     return f"{heading}, line {line + 1}".lower().replace(" ", "-")
 
 
-@pytest.mark.parametrize("example", examples(), ids=name)
-def test_an_example_runs(orders, example, capsys):
+class Interrupted(Exception):
+    """Stands for the Ctrl-C that ends an endless example."""
+
+
+def print_once(*values) -> None:
+    print(*values)
+    raise Interrupted
+
+
+def run(example: tuple[int, str], address: str) -> dict:
+    """Run an example, an endless one up to its first output; return its names."""
     line, program = example
     # Empty lines before the program give a traceback the line numbers of the page.
-    source = "\n" * line + program.replace(ADDRESS, orders.bootstrap_servers)
+    source = "\n" * line + program.replace(ADDRESS, address)
     code = compile(source, str(DOCUMENT), "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
-    begun = eval(code, {"__name__": "__main__"})  # noqa: S307
-    if inspect.iscoroutine(begun):
-        asyncio.run(asyncio.wait_for(begun, DEADLINE_S))
-    assert bool(capsys.readouterr().out) == ("print(" in program)
+    names = {"__name__": "__main__", "print": print_once if "Ctrl-C" in program else print}
+    with contextlib.suppress(Interrupted):
+        begun = eval(code, names)  # noqa: S307
+        if inspect.iscoroutine(begun):
+            asyncio.run(asyncio.wait_for(begun, DEADLINE_S))
+    return names
+
+
+@pytest.mark.parametrize("example", examples(), ids=name)
+def test_an_example_runs(orders, example, capsys):
+    run(example, orders.bootstrap_servers)
+    assert bool(capsys.readouterr().out) == ("print(" in example[1])
+
+
+def test_each_run_of_the_script_handles_only_the_new_orders(orders, capsys):
+    [example] = (each for each in examples() if "shipping" in each[1])
+    for _ in range(2):
+        run(example, orders.bootstrap_servers)
+        orders.produce("orders", b"new")
+    assert sum(map(int, re.findall(r"\d+", capsys.readouterr().out))) == 31
+
+
+def test_a_compacted_topic_is_read_as_a_dictionary(broker):
+    [example] = (each for each in examples() if "def read_table" in each[1])
+    broker.create_topic("prices", partitions=2, configs={"cleanup.policy": "compact"})
+    for key, value in (b"a", b"1"), (b"b", b"2"), (b"a", b"3"), (b"b", None), (b"c", b""):
+        broker.produce("prices", value, key=key)
+    read_table = run(example, broker.bootstrap_servers)["read_table"]
+    assert asyncio.run(read_table("prices")) == {b"a": b"3", b"c": b""}
 
 
 def test_examples_can_be_typed_into_a_python_session():

@@ -6,7 +6,7 @@ import threading
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
-from unittest.mock import AsyncMock, Mock, patch
+from unittest.mock import AsyncMock, Mock, call, patch
 from uuid import UUID
 
 import httpx
@@ -181,3 +181,16 @@ def test_jobs_of_earlier_signatures_still_run(app, kafka_queues):
     app["invite_all"].enqueue([3], "ko")
     assert kafka_queues.run(app["mail"]) == (3, 0, 0)
     assert sorted(sent) == [([1], "en"), ([2], "en"), ([3], "ko")]
+
+
+def test_the_last_step_follows_all_jobs_although_some_run_twice(app, kafka_queues, tmp_path):
+    engine, last_step = create_engine(f"sqlite:///{tmp_path}/photos.db"), Mock()
+    app.update(engine=engine, write_thumbnail=Mock(), publish_album=last_step)
+    with engine.begin() as connection:
+        connection.execute(app["OPEN_PHOTOS"])
+        connection.exec_driver_sql("INSERT INTO open_photos VALUES (7, 1), (7, 2), (7, 3), (8, 3)")
+    for photos, expected in ((1, 1, 2, 2), []), ((3,), [call(7)]):
+        app["mail"].enqueue_many(app["resize"].job(7, each) for each in photos)
+        assert kafka_queues.run(app["mail"]).done == len(photos)
+        assert last_step.enqueue.call_args_list == expected
+    engine.dispose()

@@ -130,8 +130,7 @@ data as JSON, Avro or Protobuf. A consumer reads the records whenever it is read
 
 # %%
 with Consumer(mail_topic, bootstrap_servers=servers) as consumer:
-    for _ in orders:
-        record = consumer.getone(timeout_ms=10_000)
+    for record in consumer.until_end():
         print(f"offset {record.offset}: {record.value}")
 
 # %% [markdown]
@@ -288,8 +287,8 @@ Members of one group share the records. Different groups each get all of them, a
 committed offsets. ben and cat have not committed, so their groups will get these records again.
 
 Without `enable_auto_commit=False`, a consumer also commits by itself, but only the records after
-which your program has asked for more. So a program that ends calls `commit()` for its last ones:
-after it has processed them, and never in `finally`, which also runs after a failure.
+which your program has asked for more. The end of `for record in consumer.until_end()` counts
+as such a request. A program that stops in another way calls `commit()` after its last record.
 
 ## A slow consumer
 

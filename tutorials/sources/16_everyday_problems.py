@@ -106,13 +106,10 @@ In minikafka's client, `earliest` is the default:
 # %%
 def run_consumer(topic, group):
     """Read up to the end of the topic, commit, and return the values."""
-    partition, values = TopicPartition(topic, 0), []
-    with Consumer(bootstrap_servers=broker.bootstrap_servers, group_id=group) as consumer:
-        consumer.assign([partition])
-        end = consumer.end_offsets([partition])[partition]
-        while consumer.position(partition) < end:
-            values.append(consumer.getone().value.decode())
-        consumer.commit()
+    values = []
+    with Consumer(topic, bootstrap_servers=broker.bootstrap_servers, group_id=group) as consumer:
+        for record in consumer.until_end():
+            values.append(record.value.decode())  # a real program would send the e-mail here
     return values
 
 
