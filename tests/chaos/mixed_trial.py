@@ -17,7 +17,6 @@ from pathlib import Path
 from random import Random
 
 from minikafka import ElectionType, KafkaError, TopicPartition
-from minikafka.broker.replica.producers import WINDOW
 from minikafka.sync import AdminClient
 
 from ..support.waiting import DEADLINE_MS
@@ -34,6 +33,7 @@ from .transactions import TRANSACTIONS, committed_values, differences
 CLIENTS = (*READERS, "minikafka")
 RECORD_PAUSE_S = 0.1
 PRODUCE_DELAY_MS = 50
+QUEUED_BATCHES = 3
 MAX_ATTEMPTS = 3
 PIPELINING = "confluent-pipelining"
 
@@ -154,7 +154,7 @@ def _hit_two_leaders(trial: MixedTrial, full: int, silent: int) -> bool:
         delay(PRODUCE_DELAY_MS),
     ):
         sent = trial.load.ledgers[PIPELINING]
-        goal = sent.sent_count + WINDOW * PARTITIONS
+        goal = sent.sent_count + QUEUED_BATCHES * PARTITIONS
         trial.load.wait(lambda: sent.sent_count >= goal)
         are_leaders = trial.has_preferred_leaders()
         with full_disk(trial, full):

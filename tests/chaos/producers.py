@@ -78,7 +78,7 @@ def produce(
 ) -> None:
     """Produce with one of the client libraries, in an event loop of its own.
 
-    `pause_s` is the time between two records.
+    After each record, it waits `pause_s` for each one in flight, so a slow cluster gets less load.
     """
 
     async def run() -> None:
@@ -92,7 +92,7 @@ def produce(
                 settle = partial(ledger.settle, number)
                 await producer.send(topic, ledger.value(number), number % PARTITIONS, settle)
                 if pause_s:
-                    await asyncio.sleep(pause_s)
+                    await asyncio.sleep(pause_s * (ledger.sent_count - ledger.acknowledged_count))
 
     asyncio.run(run())
 
