@@ -164,10 +164,12 @@ class Consumer(Generic[Key, Value]):
                 or os.getpid() != offer.process_id
             ):
                 record = None
-            elif self._deserialize is None:
-                record = self._take(offer)
-            else:
+            elif self._deserialize is not None:
                 record = self._turn.run(self._take, offer)
+            else:  # This is `_take` without the cost of a call.
+                for record in offer.records if _HAS_GIL else self._take_in_loop(offer):
+                    return record
+                record = None
         except BaseException:
             # After Ctrl-C here, `close` has to commit, as it does after an interrupted wait.
             with contextlib.suppress(ClientNotRunning, RuntimeError):  # from `check_caller`

@@ -245,7 +245,7 @@ def test_a_share_consumer_names_the_group_config_for_an_option(share_consumer, o
 @pytest.mark.parametrize(
     ("client_class", "name", "advised", "unrelated"),
     [
-        (Consumer, "consumer_timeout_ms", "getmany", "session_timeout_ms"),
+        (Consumer, "consumer_timeout_ms", "until_end", "session_timeout_ms"),
         (Consumer, "rebalance_timeout_ms", "max_poll_interval_ms", "request_timeout_ms"),
         (Consumer, "linger_ms", "group_id", "mean"),
         (Consumer, "retries", "group_id", "delivery_timeout_ms"),
