@@ -1,4 +1,7 @@
-"""The pages of topics, groups and queues in Chromium: what they show is true, or marked as old."""
+"""The pages of topics, groups and queues in Chromium: what they show is true, or marked as old.
+
+tests/kafka runs most of these tests with Apache Kafka too.
+"""
 
 import dataclasses
 import re
@@ -9,11 +12,12 @@ from playwright.sync_api import expect
 
 from minikafka import NewTopic, sync
 from minikafka.tasks import Job
+from minikafka.testing import Broker, Cluster
 
 from ..support.waiting import block_until
 from .browser import PROGRAM
 from .desk import desk as desk
-from .desk import shared as shared
+from .desk import with_ui
 
 pytestmark = [
     pytest.mark.slow,
@@ -21,6 +25,20 @@ pytestmark = [
 ]
 
 ORDER = "3f2a1709-5b1c-4d6e-8f70-9a0b1c2d3e4f"
+
+
+@pytest.fixture(
+    scope="module",
+    params=[
+        pytest.param((Broker,), id="one node"),
+        pytest.param((Cluster,), id="three nodes", marks=[pytest.mark.long, pytest.mark.heavy]),
+        pytest.param((Broker, "--secure"), id="secure", marks=pytest.mark.long),
+    ],
+)
+def shared(request):
+    kind, *options = request.param
+    with kind(*options) as cluster:
+        yield from with_ui(cluster)
 
 
 def open_new_records(desk, topic: str):
