@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING
 from ....protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 from ...metadata.image import Image
 from ..partition import Partition
-from .rules import Leadership, awaited_replicas
+from .rules import Leadership, View, awaited_replicas, view_of
 
 if TYPE_CHECKING:
     from ...peers.brokers import Brokers
@@ -39,15 +39,15 @@ class _Wait:
     """One confirmation in progress."""
 
     def __init__(self, partitions: Collection[Partition], done: Callable[[bool], None]) -> None:
-        self.epochs = {each: each.leader_epoch for each in partitions}
+        self.partitions = tuple(partitions)
+        self.epochs = {(each.topic_id, each.index): each.leader_epoch for each in partitions}
         self.done = done
         names = sorted({each.topic for each in partitions})
         self.request = MetadataRequest(
             topics=[MetadataRequestTopic(name=name) for name in names],
             allow_auto_topic_creation=False,
         )
-        self.responses: dict[int, MetadataResponse] = {}
-        self.awaited: Collection[int] = ()
+        self.views: dict[int, View] = {}
         self.asked: set[int] = set()
         """The replicas that are not to be asked now: a request or a pause is in progress."""
 
@@ -55,14 +55,12 @@ class _Wait:
         """Return the present state of the partitions, for the rule."""
         return [
             Leadership(
-                (each.topic_id, each.index),
-                epoch,
-                each.is_leader and each.leader_epoch == epoch,
+                each.is_leader and each.leader_epoch == self.epochs[each.topic_id, each.index],
                 each.in_sync_followers,
                 each.replicas,
                 each.elections.elr,
             )
-            for each, epoch in self.epochs.items()
+            for each in self.partitions
         ]
 
 
@@ -114,11 +112,10 @@ class Confirmations:
         if wait not in self._waits:
             return
         is_alive = self._image.is_alive
-        awaited = awaited_replicas(self._node_id, wait.leaderships(), is_alive, wait.responses)
+        awaited = awaited_replicas(self._node_id, wait.leaderships(), is_alive, wait.views)
         if not awaited:
             self._end(wait, leads=awaited is not None)
             return
-        wait.awaited = awaited
         for replica in sorted(awaited - wait.asked):
             wait.asked.add(replica)
             answered, is_useful = partial(self._answered, wait, replica), partial(is_alive, replica)
@@ -126,9 +123,9 @@ class Confirmations:
 
     def _answered(self, wait: _Wait, replica: int, response: MetadataResponse | None) -> None:
         if response is not None:
-            wait.responses[replica] = response
+            wait.views[replica] = view_of(response, self._node_id, wait.epochs)
         self._review(wait)
-        if wait in self._waits and (response is None or replica in wait.awaited):
+        if wait in self._waits and wait.views.get(replica) is not View.AGREES:
             self._loop.call_later(RETRY_S, self._ask_again, wait, replica)
 
     def _ask_again(self, wait: _Wait, replica: int) -> None:

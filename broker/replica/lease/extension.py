@@ -111,5 +111,7 @@ class LeaseExtension:
         self._asked.remove(follower)
         led = (each for each in missing if each.is_leader)
         epochs = {(each.topic_id, each.index): each.leader_epoch for each in led}
-        if response is not None and rules.shows_successor(response, self._config.node_id, epochs):
+        if response is None:
+            return
+        if rules.view_of(response, self._config.node_id, epochs) is not rules.View.AGREES:
             self._replicas.lease.end_extension()

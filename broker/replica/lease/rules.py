@@ -1,6 +1,7 @@
 """How long the followers extend a lease, what shows a successor, and what rules one out. PURE."""
 
 from collections.abc import Callable, Collection, Mapping
+from enum import Enum, auto
 from math import inf
 from typing import NamedTuple
 
@@ -8,15 +9,20 @@ from ....protocol.api.metadata import MetadataResponse
 from ...raft.voters import majority_of
 
 
+class View(Enum):
+    """What the metadata of another replica says about a leader."""
+
+    AGREES = auto()
+    FENCED = auto()
+    """It knows no successor, but does not list the leader as running."""
+    REPLACED = auto()
+
+
 class Leadership(NamedTuple):
     """A partition whose leader is to be confirmed."""
 
-    key: tuple[bytes, int]
-    """The topic id and the index."""
-    leader_epoch: int
-    """The epoch at the start of the confirmation."""
     is_held: bool
-    """Whether this broker still serves the partition in that epoch."""
+    """Whether this broker still serves it in the epoch in which the confirmation began."""
     in_sync_followers: Collection[int]
     """The other brokers in the maximal ISR, which includes those that are about to join."""
     replicas: Collection[int]
@@ -56,37 +62,42 @@ def extended_until_ms(
     return min(followers_ms, majority_ms) + session_timeout_ms
 
 
-def shows_successor(
+def view_of(
     metadata: MetadataResponse, node_id: int, leader_epochs: Mapping[tuple[bytes, int], int]
-) -> bool:
-    """Whether a follower's metadata shows that this broker is fenced, or has lost a partition.
+) -> View:
+    """Return whether a follower's metadata shows this broker as fenced, or a partition as lost.
 
     `leader_epochs` has the partitions that this broker leads, by topic id and index. An older epoch
     or an unknown topic proves nothing, because the follower's metadata may be behind.
     """
-    return _is_fenced(metadata, node_id) or _has_later_leader(metadata, node_id, leader_epochs)
+    for topic in metadata.topics:
+        for each in topic.partitions:
+            known_epoch = leader_epochs.get((topic.topic_id, each.partition_index), inf)
+            if each.leader_epoch > known_epoch and each.leader_id != node_id:
+                return View.REPLACED
+    is_listed = node_id in [each.node_id for each in metadata.brokers]
+    return View.AGREES if is_listed else View.FENCED
 
 
 def awaited_replicas(
     node_id: int,
     partitions: Collection[Leadership],
     is_alive: Callable[[int], bool],
-    responses: Mapping[int, MetadataResponse],
+    views: Mapping[int, View],
 ) -> set[int] | None:
     """Return the replicas that have yet to confirm this leader; None if it has lost a partition.
 
-    `responses` has the metadata of the replicas that have responded since the confirmation began.
-    An empty set means that the leader's state was current at that time. This needs no clock and no
-    controller. A successor goes unnoticed only after an unclean election, or if it and all its
-    in-sync followers were down when the leader was cut off.
+    `views` has the replicas that have responded since the confirmation began. An empty set means
+    that the leader's state was current at that time. This needs no clock and no controller. A
+    successor goes unnoticed only after an unclean election, or if it and all its in-sync followers
+    were down when the leader was cut off.
     """
-    if not all(each.is_held for each in partitions):
-        return None
-    epochs = {each.key: each.leader_epoch for each in partitions}
-    if any(_has_later_leader(each, node_id, epochs) for each in responses.values()):
+    if View.REPLACED in views.values():
         return None
     needed: set[int] = set()
     for each in partitions:
+        if not each.is_held:
+            return None
         # The first successor is usually one of these, and knows of its own election before it
         # accepts a write. Any of them may be the one, so a majority is not enough.
         needed.update(each.in_sync_followers)
@@ -98,20 +109,4 @@ def awaited_replicas(
     # return yet. Like a missing response, that proves nothing, and many clients would pass an error
     # on to the application. So the leader waits, as it does for a write: until the replica agrees
     # or leaves the ISR, or until the lease ends.
-    agreeing = {replica for replica, each in responses.items() if not _is_fenced(each, node_id)}
-    return needed - agreeing - {node_id}
-
-
-def _is_fenced(metadata: MetadataResponse, node_id: int) -> bool:
-    return all(each.node_id != node_id for each in metadata.brokers)
-
-
-def _has_later_leader(
-    metadata: MetadataResponse, node_id: int, leader_epochs: Mapping[tuple[bytes, int], int]
-) -> bool:
-    return any(
-        each.leader_epoch > leader_epochs.get((topic.topic_id, each.partition_index), inf)
-        for topic in metadata.topics
-        for each in topic.partitions
-        if each.leader_id != node_id
-    )
+    return {each for each in needed if each != node_id and views.get(each) is not View.AGREES}

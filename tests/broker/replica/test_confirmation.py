@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from minikafka.broker.replica.lease.confirmation import MAX_WAIT_S
-from minikafka.broker.replica.lease.rules import Leadership, awaited_replicas
+from minikafka.broker.replica.lease.rules import Leadership, awaited_replicas, view_of
 from minikafka.broker.runtime.outcome import outcome
 
 from ...sim.three_nodes import ThreeNodes
@@ -29,7 +29,7 @@ def metadata(leader_id=1, epoch=5, brokers=(1, 2, 3), topic_id=b"orders"):
 
 @scenes(Path(__file__).with_name("confirmation.txt"))
 def test_the_rule(scene: Scene):
-    partition = Leadership((b"orders", 0), 5, True, {2, 3}, (1, 2, 3), ())
+    partition = Leadership(True, {2, 3}, (1, 2, 3), ())
     running, responses, lines, has_begun = {1, 2, 3}, {}, [], False
     for line in scene.text.splitlines():
         step = line.partition("->")[0].strip()
@@ -52,7 +52,8 @@ def test_the_rule(scene: Scene):
                 responses[int(replica)] = metadata(brokers=(2, 3))
             case _:
                 pytest.fail(f"unknown step: {step}")
-        awaited = awaited_replicas(1, [partition], running.__contains__, responses)
+        views = {each: view_of(responses[each], 1, {(b"orders", 0): 5}) for each in responses}
+        awaited = awaited_replicas(1, [partition], running.__contains__, views)
         waiting = " ".join(["waits for", *map(str, sorted(awaited or ()))])
         decision = "refused" if awaited is None else waiting if awaited else "confirmed"
         lines.append(f"{step:24} -> {decision}" if has_begun else step)

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from minikafka.broker.replica.lease.rules import extended_until_ms, shows_successor
+from minikafka.broker.replica.lease.rules import View, extended_until_ms, view_of
 
 
 @pytest.mark.parametrize(
@@ -34,4 +34,6 @@ def test_a_successor_is_another_leader_with_a_later_epoch(leader_id, epoch, is_r
     partition = SimpleNamespace(partition_index=0, leader_id=leader_id, leader_epoch=epoch)
     topic = SimpleNamespace(topic_id=b"orders", partitions=[partition])
     metadata = SimpleNamespace(brokers=[SimpleNamespace(node_id=1)], topics=[topic])
-    assert shows_successor(metadata, 1, {(b"orders", 0): 5}) == is_replaced
+    assert view_of(metadata, 1, {(b"orders", 0): 5}) is (
+        View.REPLACED if is_replaced else View.AGREES
+    )
