@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from random import Random
 
+from minikafka.client.administration.topics import delete_topics
+from minikafka.client.network.outcome import raise_first
 from minikafka.protocol.api import ApiKey
 
 from ..sim.process import NETWORK_CONTEXT
@@ -193,7 +195,8 @@ async def delete(world: QueueWorld, topic: str) -> None:
     log.info("deleting %s", topic)
     world.note_dead_letters()
     async with world.admin() as admin:
-        await admin.delete_topics([topic])
+        # As Kafka's tools do. `AdminClient.delete_topics` would delete the delayed jobs too.
+        raise_first(await delete_topics(admin._require_running(), [topic], admin._timeout_ms))
     await world.until(lambda: old.isdisjoint(world.topic_ids(topic)))
     for job in filter(_contents(world)[topic], world.jobs):
         job.may_be_deleted = True
