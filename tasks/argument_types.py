@@ -57,7 +57,7 @@ class _Type(Conversion):
     def as_it_is(self, plain: object) -> Any:
         """Return plain JSON if it already has this type; otherwise _OTHER_TYPE."""
         try:  # A validator may change its input.
-            found = self.validated(copy.deepcopy(plain))
+            found = self.validated(plain if type(plain) is str else copy.deepcopy(plain))
         except Exception:  # noqa: BLE001 - a validator may not expect this input
             return _OTHER_TYPE
         return found if difference(plain, found) is None else _OTHER_TYPE

@@ -45,8 +45,6 @@ def as_parsed(value: Any) -> Any:
 
 def _why_not_json(value: object, depth: int) -> str | None:
     """Return where and why JSON cannot carry `value`, as the end of a message; None if it can."""
-    if type(value) is str and value.isascii():  # Most keys and values are.
-        return None
     if type(value) not in _PLAIN and (plain := _plain(value)) is not None and not eq(value, plain):
         return (
             f" is of type {type(value).__name__}, and would arrive as a {type(plain).__name__} "
@@ -55,7 +53,7 @@ def _why_not_json(value: object, depth: int) -> str | None:
     if value is None:
         return None
     if isinstance(value, str):
-        is_whole = not _SURROGATE_PAIR.search(value)
+        is_whole = value.isascii() or not _SURROGATE_PAIR.search(value)
         return None if is_whole else " has a surrogate pair, which JSON would join to one character"
     if isinstance(value, int):
         return None if value.bit_length() <= MAX_INTEGER_BITS else " has too many digits"

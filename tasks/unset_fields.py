@@ -10,11 +10,13 @@ does, also after a class has renamed the field and kept an alias.
 
 import functools
 from collections.abc import Iterable, Mapping, Sequence, Set
-from typing import Any, NamedTuple, cast
+from datetime import datetime
+from typing import Any, Final, NamedTuple, cast
 
 from ..client.comparison import SIMPLE, family_of, field_names, is_model, parts_of
 
 Tree = dict[str, Any]
+_LEAVES: Final = SIMPLE | {datetime}
 
 
 class _Layout(NamedTuple):
@@ -41,15 +43,19 @@ class UnsetFields:
         """Return the note for a value, which is empty if all fields are set."""
         keys, _, tracks_set, family = self._layout_of(value.__class__)
         tree: Tree = {}
+        if family:
+            for key, part in _items_of(value, family):
+                if type(part) not in _LEAVES and (branch := self.note(part)):
+                    tree[str(key)] = branch
+            return tree
+        fields = value.__dict__ if tracks_set else {e: getattr(value, e, None) for e in keys}
+        are_set = value.__pydantic_fields_set__ if tracks_set else keys
         for name, key in keys.items():
-            if tracks_set and name not in value.__pydantic_fields_set__:
+            if name not in are_set:
                 tree.setdefault("", []).append(key)
-            part: object = value.__dict__.get(name) if tracks_set else getattr(value, name, None)
-            if type(part) not in SIMPLE and (branch := self.note(part)):
+            part: object = fields.get(name)
+            if type(part) not in _LEAVES and (branch := self.note(part)):
                 tree[key] = branch
-        for key, part in _items_of(value, family) if family else ():
-            if type(part) not in SIMPLE and (branch := self.note(part)):
-                tree[str(key)] = branch
         return tree
 
     def apply(self, value: Any, note: object) -> None:
