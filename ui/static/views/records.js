@@ -59,7 +59,7 @@ export class RecordsPart {
     this.#follow(this.#form.position === "tail", partitions.map(({ index }) => `${index}:0`).join());
   }
 
-  render({ partitions }) {
+  render(partitions) {
     const page = this.#page;
     // The previous rows stay until the first answer, and so does the scroll position.
     if (!page) this.#rows = this.#matching(this.#tail);

@@ -88,7 +88,7 @@ export class TopicView {
       ];
     }
     if (this.#part === "configs") return this.#configs(topic.configs);
-    return this.#records.render(topic);
+    return this.#records.render(topic.partitions);
   }
 
   /** Delete the records that the question has counted, and no later ones. */
