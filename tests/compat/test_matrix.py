@@ -3,7 +3,7 @@
 See the package `matrix`. Without --long, only a follower fails, by a kill and by a clean stop.
 
     MINIKAFKA_CELLS    a regular expression that selects cells by "FAULT VICTIM CLIENT CALL"
-    MINIKAFKA_TABLES   a directory for the tables, which are also printed
+    MINIKAFKA_TABLES   a directory in which the tables are written after each round
 """
 
 import os
@@ -49,14 +49,10 @@ class Matrix:
     @pytest.fixture(scope="class")
     @classmethod
     def results(cls) -> Iterator[dict[Cell, Result]]:
-        """The results of all rounds, which are reported after the last one."""
+        """The results of all rounds, which are printed after the last one."""
         results: dict[Cell, Result] = {}
         yield results
-        text = report(results, cls.known)
-        print(f"\n\n{text}")
-        if TABLES:
-            Path(TABLES).mkdir(parents=True, exist_ok=True)
-            Path(TABLES, f"{cls.name}.txt").write_text(text)
+        print(f"\n\n{report(results, cls.known)}")
 
     @pytest.fixture
     def check(self, victims, results, tmp_path) -> Callable[[str], None]:
@@ -67,6 +63,9 @@ class Matrix:
                 pytest.skip("MINIKAFKA_CELLS selects no cell of this round")
             found = run_round(type(self).start, cells, tmp_path)
             results.update(found)
+            if TABLES:
+                Path(TABLES).mkdir(parents=True, exist_ok=True)
+                Path(TABLES, f"{self.name}.txt").write_text(report(results, self.known))
             if failures := unacceptable(found, self.known):
                 pytest.fail("\n".join(failures), pytrace=False)
 
