@@ -185,7 +185,7 @@ class PictureReader:
         )
         answer = await or_nothing(reading, 2 * PART_TIMEOUT_S)
         if answer:
-            found = described_group(group_id, *answer, ends, ())
+            found: Fields = described_group(group_id, *answer, ends, ())
         elif last := self._groups.get(group_id):
             found = last | {"is_old": True}
         else:

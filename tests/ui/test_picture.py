@@ -246,7 +246,8 @@ def test_replicas_that_are_out_of_sync_and_report_no_segments(page):
 
     page.route(re.compile(r"/api/picture\?"), answer)
     expect(page.locator(".replica.behind .duty")).to_have_text(["▲ out of sync"] * 6)
-    expect(page.locator(".replica small")).to_have_text(["Offsets: 7"] * 3)
+    expect(page.locator(".replica small", has_text="Offsets")).to_have_text(["Offsets: 7"] * 3)
+    expect(page.locator(".replica.behind small")).to_have_text(["segments unknown"] * 6)
 
 
 def test_a_leader_needs_the_minimum_in_sync_but_no_more_than_all_its_replicas(page):
@@ -298,7 +299,7 @@ def test_a_group_of_any_name_has_a_page_with_working_buttons(page, ui, admin, na
     links = page.locator("td a")
     block_until(lambda: (name or '""') in links.all_text_contents())
     links.nth(links.all_text_contents().index(name or '""')).click()
-    expect(page.locator("td a", has_text="orders")).to_be_visible()
+    expect(page.locator("td a", has_text="orders-0")).to_be_visible()
     if name:  # Brokers keep no configs for the empty name.
         page.get_by_role("link", name="Configs").click()
         expect(page.locator(".configs tbody tr").first).to_be_visible()
