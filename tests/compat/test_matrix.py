@@ -83,11 +83,11 @@ class TestMinikafka(Matrix):
 
 @pytest.mark.long
 class TestApacheKafka(Matrix):
-    """Shows that the calls and the known failures describe the clients, and not our broker."""
+    """Shows that the expected results are Kafka's, and which failures happen there too."""
 
     name, start, known = "apache-kafka", kafka_nodes, (*IN_CLIENTS, *ONLY_ON_KAFKA)
 
     # Kafka shuts down when its only disk is full.
     @pytest.mark.parametrize("fault", [each for each in FAULTS if each != "full_disk"])
-    def test_calls_fail_only_in_known_ways(self, check, fault):
+    def test_wrong_results_and_crashes_have_known_causes(self, check, fault):
         check(fault)

@@ -60,8 +60,26 @@ IN_CLIENTS = (
     ),
 )
 
-ONLY_ON_KAFKA = ()
-"""Faults of clients that minikafka's answers avoid."""
+ONLY_ON_KAFKA = (
+    KnownFailure(
+        r"\w+ \w+ aiokafka (resume_\w+|committed|commit|seek_beyond_end|admin_\w+)",
+        Outcome.WRONG,
+        r"^(0|None|\[\]), not",
+        "aiokafka ignores the group's error in OffsetFetch, and takes a response without "
+        "partitions to mean that nothing is committed (aiokafka 0.15, "
+        "consumer/group_coordinator.py, `_do_fetch_commit_offsets`)",
+    ),
+    KnownFailure(
+        r"\w+ \w+ confluent admin_\w+",
+        Outcome.CRASH,
+        "",
+        "librdkafka's admin client follows a null pointer after NOT_COORDINATOR "
+        "(https://github.com/confluentinc/librdkafka/issues/5040)",
+    ),
+    KnownFailure(".*", Outcome.ERROR, "", "Errors: Kafka may cause them also for a follower"),
+    KnownFailure(".*", Outcome.HANG, "", "Hangs: Kafka does not promise a time for its failover"),
+)
+"""The faults of clients that minikafka's responses avoid, and the promises that only we make."""
 
 
 def reason_for(cell: Cell, result: Result, known: Sequence[KnownFailure]) -> str | None:
