@@ -141,6 +141,12 @@ class Follower:
         if offset == self.log_end_offset:
             self.caught_up_ms = max(self.caught_up_ms, until_ms)
 
+    def keep_out_until(self, offset: int) -> None:
+        """Let the follower join the ISR only at `offset`, and forget that it was caught up."""
+        self.join_offset = offset
+        self.caught_up_ms = NEVER_MS
+        self._fetched_ms = NEVER_MS  # Otherwise its next fetch would restore that time.
+
     def is_caught_up(self, leader_end_offset: int, max_lag_ms: int, now_ms: int) -> bool:
         """Whether the follower has all records, or had them within the last `max_lag_ms`."""
         # Lag is measured in time, not in records. A limit on records would remove every follower at
@@ -193,7 +199,7 @@ class InSync:
                 # A running follower that the controller removes by itself could not write a batch.
                 # It still looks caught up, so it would hold the high watermark and rejoin at once.
                 if self._may_join(replica_id, follower := self.followers[replica_id]):
-                    follower.caught_up_ms, follower.join_offset = NEVER_MS, leader_end_offset
+                    follower.keep_out_until(leader_end_offset)
             self.isr = image.isr
             self.partition_epoch = image.partition_epoch
             self.proposal = None

@@ -199,6 +199,9 @@ def test_a_follower_without_room_for_a_batch_leaves_the_isr_once_and_in_the_same
         nodes.new.fill_disk(is_full=True, min_bytes=5000)
         await nodes.producer.send_and_wait("orders", bytes(6000))
         assert (len(leader.isr), leader.leader_epoch) == (2, 0)
+        await nodes.checks(2)  # The follower fetches the batch again.
+        async with asyncio.timeout(1):  # Simulated time.
+            await nodes.producer.send_and_wait("orders", b"small")
         await nodes.check(leads=True)
         nodes.new.fill_disk(is_full=True, min_bytes=10_000)  # Too little for the trial write.
         await nodes.checks(10)
