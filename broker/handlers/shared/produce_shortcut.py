@@ -141,6 +141,9 @@ class Shortcut:
         # The topic may have been deleted, and another one created with its name.
         if partition is None or partition.topic_id != self._topic_id:
             return False
+        # The partitions of a deleted topic are removed in steps, while its name is already free.
+        if self._topic_id not in self._context.controller.image.topic_names:
+            return False
         self._partition, self.data.index, self.data.records = partition, index, batch
         return True
 

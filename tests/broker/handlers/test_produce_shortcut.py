@@ -138,6 +138,25 @@ async def test_a_topic_created_again_is_looked_up_again(node: ServedNode) -> Non
     assert [each.value for each in await node.records("orders")] == [b"new", b"new"]
 
 
+async def test_a_deleted_topic_takes_no_batch_while_its_partitions_are_being_removed(
+    node: ServedNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A heartbeat may have reported the deletion, so the batch may be meant for a new topic."""
+    await node.create("orders")
+    client, controller = await node.connect(), parts_of(node.node).controller
+    await produced(client, "orders", b"old")
+    prepare, codes = controller.prepare, []
+
+    async def produce_and_prepare(records) -> None:
+        response = await client.call(produce_request("orders", batch_of(b"lost")), 9)
+        codes.append(response.responses[0].partition_responses[0].error_code)
+        await prepare(records)
+
+    monkeypatch.setattr(controller, "prepare", produce_and_prepare)
+    await node.call(DeleteTopicsRequest(topic_names=["orders"], timeout_ms=DEADLINE_MS), 4)
+    assert codes == [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
+
+
 async def test_the_id_of_a_deleted_topic_does_not_reach_its_successor(node: ServedNode) -> None:
     request = produce_request("orders", batch_of(), topic_id=await node.create("orders"))
     client = await node.connect()
