@@ -11,7 +11,7 @@ but no values, which may be secret.
 from functools import cached_property
 from typing import Any, Final, NamedTuple
 
-from .comparison import difference, parts_of
+from .comparison import Comparison, parts_of
 
 MAX_PATH_LENGTH: Final = 20
 
@@ -50,6 +50,7 @@ class Conversion:
         self._schema = core_schemas.rewritten(adapter.core_schema, core_schemas.with_usable_values)
         self._config = core_schemas.config_of(self._schema, annotation)
         self._validators: dict[Reading, pydantic_core.SchemaValidator] = {}
+        self.difference = Comparison(core_schemas.enums_to_keep(self._schema)).difference
         self.field_keys = core_schemas.field_keys(self._schema)
         """For each class in the type, the keys in JSON of each field, the written one first."""
 
@@ -68,7 +69,7 @@ class Conversion:
             arrived = self.decode(data, name, self._reading)
         except ValueError as error:
             raise TypeError(str(error)) from None
-        if (path := difference(value, arrived)) is not None:
+        if (path := self.difference(value, arrived)) is not None:
             raise unequal(name + path)
         return data
 
@@ -101,7 +102,7 @@ class Conversion:
 
     def validated(self, value: object) -> Any:
         """Return the value after a validation that converts nothing; raises for another type."""
-        reading = Reading(is_exact=False)
+        reading = Reading(is_exact=False, was_plain=True)
         validator = self._validators.get(reading) or self._validator_for(reading)
         return validator.validate_python(value, strict=True)
 
@@ -119,8 +120,11 @@ class Conversion:
             schema = rules.without_plain_choices(schema)
         for rule, applies in (
             (rules.with_plain_choices_first, reading.was_plain),
-            (rules.with_exact_values, reading.is_exact),
+            # The numbers of a converted value were floats in its sender, so they have all digits.
+            (rules.with_all_digits, reading.is_exact and reading.was_plain is not False),
+            (rules.with_exact_times, reading.is_exact),
             (rules.without_unknown_keys, reading.takes_all),
+            (rules.without_hidden_losses, reading.takes_all),
             (rules.with_checked_init, reading.is_exact),
         ):
             schema = rules.rewritten(schema, rule) if applies else schema

@@ -12,6 +12,7 @@ from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from decimal import Decimal
+from enum import Enum
 from typing import Any, Final, cast
 
 from pydantic import BaseModel
@@ -31,6 +32,7 @@ _FIELDS: Final = ("model-fields", "dataclass-args", "typed-dict")
 _BRANCHES: Final = ("choices", "steps", "definitions", "fields", "serialization")
 _SCALARS: Final = ("str", "int")
 """The choices of a union that an enum, a UUID or a Decimal can be mistaken for."""
+_PLAIN: Final = (*_SCALARS, "float", "bool", "none", "any", "nullable", "union", "list", "dict")
 _UNKNOWN_KEY: Final = ("extra_forbidden", "unexpected_keyword_argument")
 _LOSSES: Final = (*_UNKNOWN_KEY, "time_format", "digits")
 _schemas: Any = core_schema
@@ -93,15 +95,17 @@ def field_keys(schema: Schema) -> dict[type, dict[str, list[str]]]:
 
 def config_of(schema: Schema, annotation: object) -> Any:
     """Return the configuration of a type that is a class; None for another type."""
-    found: list[object] = [None]
+    found = [each.get("config") for each in _nodes_in(schema) if each.get("cls") is annotation]
+    return found[-1] if found else None
 
-    def collect(node: Schema, _: Schema) -> Schema:
-        if node.get("cls") is annotation:
-            found.append(node.get("config"))
-        return node
 
-    rewritten(schema, collect)
-    return found[-1]
+def enums_to_keep(schema: Schema) -> set[type]:
+    """Return the enums that a type names if it has a union, which may allow their values too."""
+    nodes = _nodes_in(schema)
+    if all(each["type"] != "union" for each in nodes):
+        return set()
+    values = (each for node in nodes for each in node.get("members") or node.get("expected", ()))
+    return {type(each) for each in values if isinstance(each, Enum)}
 
 
 def with_readable_aliases(node: Schema, owner: Schema) -> Schema:
@@ -123,23 +127,28 @@ def with_usable_values(node: Schema, _: Schema) -> Any:
     return node | {"type": "list"} if node["type"] == "generator" else node
 
 
-def with_exact_values(node: Schema, _: Schema) -> Any:
-    """Give a Decimal all digits of a number, and do not read a string of digits as a time.
+def with_all_digits(node: Schema, _: Schema) -> Any:
+    """Give a Decimal all digits of a number.
 
     A tagged union looks at the input, and still passes it on as JSON. A validator function would
     pass on a Python object, which strict classes and unions treat differently.
     """
-    if node["type"] == "decimal":
-        exact = _schemas.no_info_before_validator_function(_text_of, node | {"strict": False})
-        return _schemas.tagged_union_schema({"": node, " ": exact}, _decimal_tag)
-    if node["type"] in ("date", "datetime"):
-        return _schemas.tagged_union_schema(
-            {"": node},
-            _time_tag,
-            custom_error_type="time_format",
-            custom_error_message="Input should begin with a date, such as 2030-01-31",
-        )
-    return node
+    if node["type"] != "decimal":
+        return node
+    exact = _schemas.no_info_before_validator_function(_text_of, node | {"strict": False})
+    return _schemas.tagged_union_schema({"": node, " ": exact}, _decimal_tag)
+
+
+def with_exact_times(node: Schema, _: Schema) -> Any:
+    """Do not read a string of digits as a time."""
+    if node["type"] not in ("date", "datetime"):
+        return node
+    return _schemas.tagged_union_schema(
+        {"": node},
+        _time_tag,
+        custom_error_type="time_format",
+        custom_error_message="Input should begin with a date, such as 2030-01-31",
+    )
 
 
 def without_unknown_keys(node: Schema, _: Schema) -> Any:
@@ -153,6 +162,16 @@ def without_unknown_keys(node: Schema, _: Schema) -> Any:
     return node
 
 
+def without_hidden_losses(node: Schema, _: Schema) -> Any:
+    """Do not let a fallback for errors drop a whole value because of one unknown key."""
+    if "on_error" in node:
+        return node | {"on_error": "raise"}
+    if node["type"] == "function-wrap" and isinstance(hook := node["function"], dict):
+        call = cast("Schema", hook)
+        return node | {"function": call | {"function": _insisting_on_keys(call["function"])}}
+    return node
+
+
 def with_checked_init(node: Schema, _: Schema) -> Any:
     """Apply the other rules also to a model with its own `__init__`, which would bypass them."""
     if not node.get("custom_init"):
@@ -163,9 +182,14 @@ def with_checked_init(node: Schema, _: Schema) -> Any:
 
 
 def with_plain_choices_first(node: Schema, _: Schema) -> Any:
-    """Let a string or an integer stay what it is, if a union allows that."""
-    plain = [each | {"strict": True} for each in _choices_in(node) if each["type"] in _SCALARS]
-    return _schemas.union_schema([*plain, node], mode="left_to_right") if plain else node
+    """Let plain JSON stay what it is, if a union allows that.
+
+    A `float` needs no help, and would round the integer that a Decimal can take.
+    """
+    if not (plain := [e for e in _choices_in(node) if e["type"] != "float" and _is_plain(e)]):
+        return node
+    strict = rewritten(_schemas.union_schema(plain), lambda each, _: each | {"strict": True})
+    return _schemas.union_schema([strict, node], mode="left_to_right")
 
 
 def without_plain_choices(schema: Schema) -> Schema:
@@ -186,6 +210,20 @@ def described(error: ValidationError) -> str:
     if first["type"] in _UNKNOWN_KEY:
         return f"{path} would be lost, because its type has no such field"
     return f"{path} does not fit its type: {first['msg']}"
+
+
+def _nodes_in(schema: Schema) -> list[Schema]:
+    found: list[Schema] = []
+    rewritten(schema, lambda node, _: found.append(node) or node)
+    return found
+
+
+def _is_plain(schema: Schema) -> bool:
+    """Return whether a type has only JSON's own types, in which each key is a string."""
+    return all(
+        each["type"] in _PLAIN and each.get("keys_schema", {}).get("type") in (None, "any", "str")
+        for each in _nodes_in(schema)
+    )
 
 
 def _choices_in(node: Schema) -> list[Schema]:
@@ -227,6 +265,30 @@ def _text_of(number: float) -> str:
     if any(Decimal(each) != Decimal(first) for each in others):
         raise PydanticCustomError("digits", "Input has too many digits for a number: use a string")
     return first
+
+
+def _insisting_on_keys(validator: Callable[..., object]) -> Callable[..., object]:
+    """Return a wrap validator that fails if its last attempt has met an unknown key."""
+
+    def insist(value: object, handler: Callable[..., object], *info: object) -> object:
+        losses: list[ValidationError] = []
+
+        def attempt(*args: object, **kwargs: object) -> object:
+            losses.clear()
+            try:
+                return handler(*args, **kwargs)
+            except ValidationError as error:
+                if any(each["type"] in _UNKNOWN_KEY for each in error.errors()):
+                    losses.append(error)
+                raise
+
+        try:
+            return validator(value, attempt, *info)
+        finally:  # A validator may also ask for the default, with an exception.
+            if losses:
+                raise losses.pop()
+
+    return insist
 
 
 def _check(value: object, validate: Callable[[object], object]) -> object:

@@ -25,10 +25,10 @@ import inspect
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple, TypeVar, cast
 
-from ..client.comparison import difference
+from ..client.comparison import SIMPLE
 from ..client.conversion import Conversion, Reading, unequal
 from .annotations import is_plain, resolved
-from .arguments import as_parsed, check_argument, is_plain_json
+from .arguments import as_parsed, check_argument, is_plain_json, plain_form
 from .calling import unfitting_arguments
 from .functions import Parameters, Place, namespaces_of
 from .job import Job
@@ -60,14 +60,22 @@ class _Type(Conversion):
             found = self.validated(plain if type(plain) is str else copy.deepcopy(plain))
         except Exception:  # noqa: BLE001 - a validator may not expect this input
             return _OTHER_TYPE
-        return found if difference(plain, found) is None else _OTHER_TYPE
+        return found if self.difference(plain, found) is None else _OTHER_TYPE
+
+    def simplified(self, value: object) -> object:
+        """Return the plain form of a `StrEnum` or the like for `UUID | str`; otherwise `value`."""
+        if type(value) in SIMPLE or not isinstance(value, (str, int)):
+            return value
+        plain = plain_form(value)
+        fits = self.difference(value, plain) is None and self.as_it_is(plain) is not _OTHER_TYPE
+        return plain if fits else value
 
     def check_plain(self, value: object, name: str, is_certain: bool) -> bool:
         """Raise TypeError unless a worker takes plain JSON; return whether UNCONVERTED lists it."""
         parsed = as_parsed(value)
         if self.as_it_is(parsed) is not _OTHER_TYPE:
             try:
-                return difference(parsed, self.convert(parsed, name, _AS_IN_0_12)) is not None
+                return self.difference(parsed, self.convert(parsed, name, _AS_IN_0_12)) is not None
             except ValueError:
                 return True
         has_type = parsed != value and self.as_it_is(value) is not _OTHER_TYPE  # with its tuples
@@ -77,7 +85,7 @@ class _Type(Conversion):
             arrived = self.convert(parsed, name, _PLAIN)
         except ValueError as error:
             raise TypeError(str(error)) from None
-        if has_type and (path := difference(value, arrived)) is not None:
+        if has_type and (path := self.difference(value, arrived)) is not None:
             raise unequal(name + path)
         return False
 
@@ -140,7 +148,8 @@ class ArgumentTypes:
         note: dict[str, Any] = {"converted": []}
         unconverted: list[int | str] = []
         for values, place, kind in self._typed(args, kwargs, conversions):
-            value, name = values[place.key], f"{self._task}(): argument {_name_of(place)}"
+            value = kind.simplified(values[place.key])
+            name = f"{self._task}(): argument {_name_of(place)}"
             if not is_plain_json(value):
                 values[place.key] = kind.parse(kind.encode(value, name))
                 note["converted"].append(place.key)

@@ -45,7 +45,11 @@ def as_parsed(value: Any) -> Any:
 
 def _why_not_json(value: object, depth: int) -> str | None:
     """Return where and why JSON cannot carry `value`, as the end of a message; None if it can."""
-    if type(value) not in _PLAIN and (plain := _plain(value)) is not None and not eq(value, plain):
+    if (
+        type(value) not in _PLAIN
+        and (plain := plain_form(value)) is not None
+        and not eq(value, plain)
+    ):
         return (
             f" is of type {type(value).__name__}, and would arrive as a {type(plain).__name__} "
             "that is not equal to it: convert it before you enqueue the job"
@@ -78,7 +82,7 @@ def _why_not_json(value: object, depth: int) -> str | None:
     return None
 
 
-def _plain(value: object) -> object:
+def plain_form(value: object) -> object:
     """Return what JSON makes of the outer level of a subclass of its types; None for others."""
     if isinstance(value, dict):
         return dict(cast("dict[object, object]", value).items())

@@ -100,6 +100,6 @@ def hook_arguments(job: Job) -> tuple[Job, str]:
         case {"error": str(error), "job": str(rest)}:
             dead = Job.parse(rest.encode())
             arguments = {"args": job.args, "kwargs": job.kwargs, "typed": job.typed}
-            return changed(dead, **arguments, metadata=metadata), error
+            return changed(dead, **arguments, metadata=metadata, envelope=job.envelope), error
         case _:
             raise InvalidJob(f"the job of a hook needs the metadata {MARK!r}")

@@ -11,9 +11,11 @@ does, also after a class has renamed the field and kept an alias.
 import functools
 from collections.abc import Iterable, Mapping, Sequence, Set
 from datetime import datetime
+from decimal import Decimal
 from typing import Any, Final, NamedTuple, cast
 
-from ..client.comparison import SIMPLE, family_of, field_names, is_model, parts_of
+from ..client.comparison import MAX_CLASSES, SIMPLE, family_of, field_names, is_model, parts_of
+from .arguments import plain_form
 
 Tree = dict[str, Any]
 _LEAVES: Final = SIMPLE | {datetime}
@@ -37,7 +39,7 @@ class UnsetFields:
         """`field_keys` is as in `Conversion`."""
         self.has_models = any(map(is_model, field_keys))
         self._field_keys = field_keys
-        self._layout_of = functools.lru_cache(maxsize=256)(self._new_layout)
+        self._layout_of = functools.lru_cache(maxsize=MAX_CLASSES)(self._new_layout)
 
     def note(self, value: Any) -> Tree:
         """Return the note for a value, which is empty if all fields are set."""
@@ -92,7 +94,10 @@ def _items_of(container: Any, family: type) -> Iterable[tuple[object, object]]:
     """Return the items with their keys. A key that is no string is replaced by its position."""
     if family is Mapping:
         items = enumerate(cast("Mapping[object, object]", container).items())
-        return [(key if type(key) is str else index, each) for index, (key, each) in items]
+        return [
+            (plain_form(key) if isinstance(key, str) else index, each)
+            for index, (key, each) in items
+        ]
     # The order of a set differs between processes.
     return enumerate(sorted(container, key=_leaves_of) if family is Set else container)
 
@@ -100,6 +105,8 @@ def _items_of(container: Any, family: type) -> Iterable[tuple[object, object]]:
 def _leaves_of(value: object) -> list[str]:
     """Return the simple values in a value as texts, by which a set can be sorted."""
     parts = [_leaves_of(part) for _, part in parts_of(value)]
+    if isinstance(value, int | float | Decimal):  # A default of 0 may arrive as 0.0.
+        return [str(Decimal(value).normalize())]
     if not parts:
-        return [repr(value) if isinstance(value, str) else str(value)]
+        return [str.__repr__(value) if isinstance(value, str) else str(value)]
     return [leaf for part in (sorted(parts) if isinstance(value, Set) else parts) for leaf in part]

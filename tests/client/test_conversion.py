@@ -2,17 +2,20 @@
 
 import json
 import math
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Set
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from decimal import Decimal
-from http import HTTPMethod
-from typing import Annotated, Any, Generic, TypeVar
+from http import HTTPMethod, HTTPStatus
+from pathlib import Path, PurePath
+from typing import Annotated, Any, Generic, Literal, TypeVar
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
+from asyncpg.pgproto import pgproto
+from freezegun.api import FakeDatetime
 from pydantic import (
     AfterValidator,
     AliasChoices,
@@ -26,6 +29,7 @@ from pydantic import (
     create_model,
     field_validator,
 )
+from pydantic_core import core_schema
 
 from minikafka.serializers import json_deserializer_for, json_serializer_for
 
@@ -124,6 +128,21 @@ class Form(dict):
         return [(key, self[key]) for key in self]
 
 
+class Moment(datetime):
+    """Adds only methods, as the class of pendulum does."""
+
+
+class Money(Decimal):
+    def __init__(self, _):
+        self.currency = "JPY"
+
+
+class Slug(str):
+    @classmethod
+    def __get_pydantic_core_schema__(cls, *_):
+        return core_schema.no_info_after_validator_function(cls, core_schema.str_schema())
+
+
 def carried(kind, value):
     return json_deserializer_for(kind)(json_serializer_for(kind)(value))
 
@@ -181,10 +200,14 @@ def with_note():
         (Ranked, Ranked(1, GiftOrder(uuid4(), Decimal(1))), r"\.order"),
         (Account, Account(id=1, password="hunter2"), r"\.password"),
         (set[Account], {Account(id=1, password="hunter2")}, ""),
-        (list[str], [HTTPMethod.GET], r"\[0\]"),
-        (dict[str, int], {HTTPMethod.GET: 1}, ""),
+        (list[str | HTTPMethod], [HTTPMethod.GET], r"\[0\]"),
+        (dict[str | HTTPMethod, int], {HTTPMethod.GET: 1}, ""),
+        (Literal[HTTPMethod.GET] | str, "GET", ""),
+        (str | Slug, Slug("a"), ""),
+        (Decimal, Money(500), ""),
+        (set[int], {1.0}, ""),
+        (deque[int], [1], ""),
         (dict[str, list[str]], Form(item=["a", "b"]), ""),
-        (int, True, ""),
         (Decimal, 0.5, ""),
         (BaseModel, Private(), ""),
         (Unbounded, Unbounded(x=math.inf), r"\.x"),
@@ -207,10 +230,11 @@ def test_a_time_in_the_repeated_hour_keeps_its_instant(fold):
     assert [each.astimezone(UTC) for each in times] == [time.astimezone(UTC)] * 4
 
 
-def test_a_time_that_would_lose_its_offset_is_refused():
+@pytest.mark.parametrize("kind", [datetime, Moment])
+def test_a_time_that_would_lose_its_offset_is_refused(kind):
     in_utc = Annotated[datetime, AfterValidator(lambda time: time.astimezone(UTC))]
     with pytest.raises(TypeError, match="would not arrive equal"):
-        carried(in_utc, REPEATED_TIME.replace(month=1))
+        carried(in_utc, kind(2030, 1, 31, tzinfo=REPEATED_TIME.tzinfo))
 
 
 @pytest.mark.parametrize(
@@ -225,9 +249,19 @@ def test_a_time_that_would_lose_its_offset_is_refused():
         (datetime | date, date.max, date.max),
         (Decimal | float, 0.1, 0.1),
         (Iterable[date], [date.max], [date.max]),
+        (UUID, pgproto.UUID(UUID(int=1).hex), UUID(int=1)),
+        (datetime, Moment(2030, 1, 31), datetime(2030, 1, 31)),
+        (datetime, FakeDatetime(2030, 1, 31), datetime(2030, 1, 31)),
+        (PurePath, Path("a"), PurePath("a")),
+        (bytes, bytearray(b"a"), b"a"),
+        (str, HTTPMethod.GET, "GET"),
+        (int | str, HTTPStatus.OK, 200),
+        (dict[str, Any], {HTTPMethod.GET: HTTPStatus.OK}, {"GET": 200}),
+        (HTTPMethod | None, "GET", HTTPMethod.GET),
+        (bool, 1, True),
     ],
 )
-def test_an_equal_number_or_container_passes(kind, value, arrived):
+def test_an_equal_value_of_a_related_class_arrives_as_the_annotated_one(kind, value, arrived):
     kind = holder(kind)
     found = carried(kind, kind(value)).part
     assert (type(found), found) == (type(arrived), arrived)
@@ -299,6 +333,7 @@ def test_a_model_with_its_own_init_refuses_the_digits_that_it_would_lose():
 def test_a_model_that_keeps_the_values_of_enums_may_have_a_member_as_its_default():
     class Request(BaseModel, use_enum_values=True):
         method: HTTPMethod = HTTPMethod.GET
+        id: int | str = 1
 
     assert repr(carried(Request, Request()).method) == "'GET'"
 

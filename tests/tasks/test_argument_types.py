@@ -18,7 +18,18 @@ from uuid import UUID
 
 import pytest
 import typing_extensions
-from pydantic import AliasChoices, BaseModel, BeforeValidator, Field, SecretStr, create_model
+from pydantic import (
+    AliasChoices,
+    BaseModel,
+    BeforeValidator,
+    Field,
+    OnErrorOmit,
+    SecretStr,
+    ValidationError,
+    WrapValidator,
+    create_model,
+)
+from pydantic_core import PydanticUseDefault
 
 from minikafka.tasks import Job, Queue, UnknownTask
 from minikafka.tasks.annotations import is_plain, resolved
@@ -169,6 +180,9 @@ def test_each_kind_of_parameter_is_converted():
         (Iterable[UUID], [ID], [ID]),
         (Iterable[UUID], (str(ID),), [ID]),
         (Derived, Derived(2), Derived(2)),
+        (UUID | str, Colour.RED, "red"),
+        (Patch | dict, {"name": "Ada"}, {"name": "Ada"}),
+        (Patch | dict[str, int], {"name": "Ada"}, Patch(name="Ada")),
     ],
 )
 def test_plain_json_arrives_converted_unless_it_has_the_type(annotation, value, arrived):
@@ -187,6 +201,9 @@ def test_plain_json_arrives_converted_unless_it_has_the_type(annotation, value, 
         (list[UUID] | list[str], [ID.hex], [ID.hex]),
         (Coded, {"code": "007", "day": "2030-01-31"}, Coded("007", date(2030, 1, 31))),
         (UUID, str(ID), ID),
+        (tuple[list[Decimal] | list[int] | list[str]], [["007"]], (["007"],)),
+        (tuple[Patch | dict[str, Any]], [{"name": "Ada"}], ({"name": "Ada"},)),
+        (tuple[Decimal | float], [2**53 + 1], (2**53 + 1,)),
     ],
 )
 def test_so_does_that_of_a_sender_without_the_task(annotation, value, arrived, origin):
@@ -241,6 +258,42 @@ def test_only_a_job_with_a_note_waits_for_a_field(kind):
             task.arguments_of(job(typed=note))
 
 
+def or_none(value, handler):
+    try:
+        return handler(value)
+    except ValidationError:
+        return None
+
+
+def or_default(value, handler):
+    if (found := or_none(value, handler)) is None:
+        raise PydanticUseDefault
+    return found
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [
+        OnErrorOmit[Patch],
+        Annotated[Patch, WrapValidator(or_none)],
+        Annotated[Patch, WrapValidator(or_default), Field(default=None)],
+    ],
+)
+def test_a_type_that_forgives_errors_does_not_hide_a_new_field(kind):
+    with pytest.raises(UnknownTask, match=r"value\[0\]\.new would be lost"):
+        task_for(list[kind]).arguments_of(foreign_job('[{"new": 1}]', typed={"converted": [0]}))
+
+
+def test_a_validator_may_still_forgive_a_wrong_value_or_repair_an_old_key():
+    def renaming(value, handler):
+        return or_none(value, handler) or handler({"name": value["title"]})
+
+    assert result_of(task_for(Annotated[Patch, WrapValidator(or_none)]), {"name": 1}) is None
+    assert (
+        result_of(task_for(Annotated[Patch, WrapValidator(renaming)]), {"title": "a"}).name == "a"
+    )
+
+
 @pytest.mark.parametrize("extra", ["ignore", "allow"])
 def test_a_class_that_sets_extra_keeps_its_choice_but_not_for_its_parts(extra):
     task = task_for(create_model("Outer", __config__={"extra": extra}, part=Patch))
@@ -275,6 +328,28 @@ def test_each_model_of_a_set_keeps_its_unset_fields():
     assert {each.name: each.model_fields_set for each in found} == {
         each.name: each.model_fields_set for each in sent
     }
+
+
+def test_an_unset_field_stays_with_its_model_if_a_neighbour_changes_its_class():
+    kind = create_model("Part", __config__={"frozen": True}, size=(float, 0), name=str)
+    found = result_of(task_for(set[kind]), {kind(name="b"), kind(size=0, name="a")})
+    assert {each.name: "size" in each.model_fields_set for each in found} == {"a": True, "b": False}
+    found = result_of(task_for(dict[str, Patch]), {Colour.RED: Patch(name="Ada")})
+    assert found["red"].model_fields_set == {"name"}
+
+
+def test_a_hook_gets_every_digit_from_another_language():
+    numbers = "[1234.123456789012345678, 4.50, 1E+400]"
+    sent = foreign_job(f'{numbers}], "kwargs": {{"more": {numbers}}}, "other": [1')
+    letter = SimpleNamespace(value=sent.envelope, error="", original_partition=0, original_offset=0)
+    [hook_job] = hook_jobs(letter, ["echo.on_dead"])
+    dead, _ = hook_arguments(Job.parse(hook_job.envelope))
+
+    @Queue("typed").task
+    def echo(value: list[Decimal], more: list[Decimal]): ...
+
+    [value], keywords = echo.arguments_of(dead)
+    assert [*map(str, value)] == [*map(str, keywords["more"])] == numbers[1:-1].split(", ")
 
 
 def test_a_hook_and_a_tick_keep_the_note():
