@@ -70,12 +70,12 @@ class Comparison:
         return compare_copy
 
     def _method_for_values(self, sent: type, arrived: type) -> _Method:
-        are_times = issubclass(sent, datetime | time) and issubclass(arrived, datetime | time)
+        are_times = all(issubclass(each, datetime | time) for each in (sent, arrived))
         compare = _compare_times if are_times else _compare_values
         if sent is arrived or (sent, arrived) in _EQUIVALENT:
             return compare
-        is_related = issubclass(sent, arrived) or issubclass(arrived, sent)
-        if not is_related or self._must_keep(sent) or self._must_keep(arrived):
+        must_keep = self._must_keep(sent) or self._must_keep(arrived)
+        if must_keep or not (issubclass(sent, arrived) or issubclass(arrived, sent)):
             return _differ
 
         def compare_related(ours: object, theirs: object, is_in_object: bool) -> str | None:

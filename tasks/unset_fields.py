@@ -3,9 +3,10 @@
 A job has the values of all fields, so each would arrive as set. Leaving out the unset ones is no
 remedy: that would drop a default list that has changed, and use the worker's defaults.
 
-The note is a tree, such as `{"": ["email"], "lines": {"0": {"": ["discount"]}}}`. The key "" of a
-model lists its unset fields. A field has its key in JSON, so the note applies wherever the value
-does, also after a class has renamed the field and kept an alias.
+The note is a tree, such as `{"": ["email"], "lines": {"0": ["discount"]}}`. A list names the unset
+fields of a model; if that has branches too, the list has the key "". A field has its key in JSON,
+so the note applies wherever the value does, also after a class has renamed the field and kept an
+alias.
 """
 
 import functools
@@ -41,7 +42,7 @@ class UnsetFields:
         self._field_keys = field_keys
         self._layout_of = functools.lru_cache(maxsize=MAX_CLASSES)(self._new_layout)
 
-    def note(self, value: Any) -> Tree:
+    def note(self, value: Any) -> Tree | list[str]:
         """Return the note for a value, which is empty if all fields are set."""
         keys, _, tracks_set, family = self._layout_of(value.__class__)
         tree: Tree = {}
@@ -52,30 +53,30 @@ class UnsetFields:
             return tree
         fields = value.__dict__ if tracks_set else {e: getattr(value, e, None) for e in keys}
         are_set = value.__pydantic_fields_set__ if tracks_set else keys
-        for name, key in keys.items():
-            if name not in are_set:
-                tree.setdefault("", []).append(key)
-            part: object = fields.get(name)
-            if type(part) not in _LEAVES and (branch := self.note(part)):
-                tree[key] = branch
-        return tree
+        unset: list[str] = []
+        for name, part in fields.items():
+            if name not in are_set and name in keys:
+                unset.append(keys[name])
+            if type(part) not in _LEAVES and name in keys and (branch := self.note(part)):
+                tree[keys[name]] = branch
+        if tree and unset:
+            tree[""] = unset
+        return tree or unset
 
-    def apply(self, value: Any, note: object) -> None:
+    def apply(self, value: Any, note: Any) -> None:
         """Mark the noted fields as unset. A part of the note that fits nothing has no effect."""
-        if type(note) is not dict:
-            return
-        tree = cast("Tree", note)
         _, names, tracks_set, family = self._layout_of(value.__class__)
-        if family:
+        if note.__class__ is list and tracks_set:
+            for key in note:
+                value.__pydantic_fields_set__.discard(names.get(str(key)))
+        elif note.__class__ is dict and family:
             for key, part in _items_of(value, family):
-                self.apply(part, tree.get(str(key)))
-            return
-        for key, branch in tree.items():
-            if key in names:
-                self.apply(getattr(value, names[key], None), branch)
-            elif tracks_set and not key and type(branch) is list:
-                for each in cast("list[object]", branch):
-                    value.__pydantic_fields_set__.discard(names.get(str(each)))
+                if branch := note.get(str(key)):
+                    self.apply(part, branch)
+        elif note.__class__ is dict:
+            for key, branch in note.items():
+                if key in names or not key:
+                    self.apply(getattr(value, names[key], None) if key else value, branch)
 
     def _new_layout(self, kind: type) -> _Layout:
         if (fields := field_names(kind)) is None:
