@@ -4,9 +4,9 @@ A job has the values of all fields, so each would arrive as set. Leaving out the
 remedy: that would drop a default list that has changed, and use the worker's defaults.
 
 The note is a tree, such as `{"": ["email"], "lines": {"0": ["discount"]}}`. A list names the unset
-fields of a model; if that has branches too, the list has the key "". A field has its key in JSON,
-so the note applies wherever the value does, also after a class has renamed the field and kept an
-alias.
+fields of a model, or of each model in a container. A model that also has branches keeps its list
+under the key "". A field has its key in JSON, so the note applies wherever the value does, also
+after a class has renamed the field and kept an alias.
 """
 
 import functools
@@ -45,12 +45,9 @@ class UnsetFields:
     def note(self, value: Any) -> Tree | list[str]:
         """Return the note for a value, which is empty if all fields are set."""
         keys, _, tracks_set, family = self._layout_of(value.__class__)
-        tree: Tree = {}
         if family:
-            for key, part in _items_of(value, family):
-                if type(part) not in _LEAVES and (branch := self.note(part)):
-                    tree[str(key)] = branch
-            return tree
+            return self._note_for_items(value, family)
+        tree: Tree = {}
         fields = value.__dict__ if tracks_set else {e: getattr(value, e, None) for e in keys}
         are_set = value.__pydantic_fields_set__ if tracks_set else keys
         unset: list[str] = []
@@ -69,6 +66,9 @@ class UnsetFields:
         if note.__class__ is list and tracks_set:
             for key in note:
                 value.__pydantic_fields_set__.discard(names.get(str(key)))
+        elif note.__class__ is list and family:
+            for part in value.values() if family is Mapping else value:
+                self.apply(part, note)
         elif note.__class__ is dict and family:
             for key, part in _items_of(value, family):
                 if branch := note.get(str(key)):
@@ -77,6 +77,13 @@ class UnsetFields:
             for key, branch in note.items():
                 if key in names or not key:
                     self.apply(getattr(value, names[key], None) if key else value, branch)
+
+    def _note_for_items(self, container: Any, family: type) -> Tree | list[str]:
+        items = list(_items_of(container, family))
+        notes = [None if type(part) in _LEAVES else self.note(part) for _, part in items]
+        if notes and isinstance(first := notes[0], list) and notes.count(first) == len(notes):
+            return first
+        return {str(key): note for (key, _), note in zip(items, notes, strict=True) if note}
 
     def _new_layout(self, kind: type) -> _Layout:
         if (fields := field_names(kind)) is None:

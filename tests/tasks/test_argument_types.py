@@ -322,6 +322,18 @@ def test_a_renamed_field_that_still_reads_its_old_name_stays_unset():
     assert found.model_dump(exclude_unset=True) == {"name": "Ada"}
 
 
+@pytest.mark.parametrize("last", [Patch(name="z"), Patch(), Patch(name="z", email=None), None])
+def test_each_model_of_a_list_keeps_its_unset_fields(last):
+    sent = [Patch(name="a"), Patch(name="b"), last]
+    found = result_of(task_for(dict[str, list[Patch | None]]), {"": sent})[""]
+    assert [e and e.model_fields_set for e in found] == [e and e.model_fields_set for e in sent]
+
+
+def test_the_note_does_not_grow_with_a_list_of_similar_models():
+    task = task_for(list[Patch])
+    assert task.job([Patch(name="a")] * 100).typed == task.job([Patch(name="b")]).typed
+
+
 def test_each_model_of_a_set_keeps_its_unset_fields():
     sent = {Patch(name=str(n), **({"email": None} if n % 3 else {})) for n in range(40)}
     found = result_of(task_for(frozenset[Patch]), sent)
