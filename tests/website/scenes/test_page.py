@@ -289,7 +289,7 @@ def test_only_the_checked_code_has_a_verdict(site):
 def test_the_failures_of_earlier_code_are_marked_in_all_editors(site):
     page = site.open("tutorials/09_controller.html")
     *frames, last = (page.frame_locator("iframe").nth(index) for index in range(3))
-    for frame, source in zip(frames, ("if", naive(9)), strict=True):
+    for frame, source in zip(frames, ("if", f"{naive(9)}# My attempt"), strict=True):
         frame.get_by_role("textbox").fill(source)
         button(frame, "Check").click()
         expect(frame.locator(".broken")).to_be_visible()
