@@ -34,7 +34,7 @@ from pydantic_core import PydanticUseDefault
 from minikafka.tasks import Job, Queue, UnknownTask
 from minikafka.tasks.annotations import is_plain, resolved
 from minikafka.tasks.hooks import hook_arguments, hook_jobs
-from minikafka.tasks.job import repeated
+from minikafka.tasks.job import MAX_ENVELOPE_BYTES, repeated
 
 ID = UUID(int=7)
 Json = typing.Union[int, list["Json"], dict[str, "Json"]]  # noqa: UP007
@@ -221,6 +221,15 @@ def test_a_decimal_gets_every_digit_from_another_language():
     assert str(task_for(Decimal).queue.call(foreign_job(text))) == text
 
 
+def test_a_validator_that_changes_its_input_runs_on_a_copy():
+    def without_header(rows):
+        del rows[0]
+        return rows
+
+    task = task_for(Annotated[list[UUID], BeforeValidator(without_header)])
+    assert result_of(task, ["id", str(ID)]) == [ID]
+
+
 def test_a_string_of_digits_is_not_a_time():
     task = task_for(datetime)
     with pytest.raises(TypeError, match="begin with a date"):
@@ -240,6 +249,30 @@ def test_the_metadata_has_only_what_a_worker_of_0_12_needs():
     task = task_for(UUID | str)
     assert task.job(str(ID)).metadata == {"minikafka-unconverted": [0]}
     assert task.job(ID).metadata == task.job("seven").metadata == {}
+    name = "caf\udce9.txt"  # Pydantic has no JSON for the name of a file that is not UTF-8.
+    assert task_for(Path | str).job(name).metadata == {"minikafka-unconverted": [0]}
+
+
+def test_an_argument_beside_a_converted_one_is_still_checked():
+    @Queue("typed").task
+    def echo(key: UUID, counts): ...
+
+    with pytest.raises(TypeError, match="argument counts has the key 1"):
+        echo.job(key=ID, counts={1: 2})
+
+
+def test_a_job_without_room_for_its_origin_keeps_the_note():
+    task = task_for(Patch)
+    room = MAX_ENVELOPE_BYTES - len(task.job(Patch(name="")).envelope)
+    job = Job.parse(task.job(Patch(name="x" * (room + 10))).envelope)
+    assert (job.origin, task.queue.call(job).model_fields_set) == ("", {"name"})
+
+
+def test_schedules_that_differ_in_their_unset_fields_are_not_the_same():
+    task = task_for(Patch)
+    task.schedule(cron="@daily", args=[Patch(email=None)])
+    with pytest.raises(ValueError, match="schedule"):
+        task.schedule(cron="@daily", args=[Patch()])
 
 
 @pytest.mark.parametrize("note", [7, {"converted": 0}, {"converted": [0], "unset": {"0": {"": 1}}}])
@@ -471,6 +504,10 @@ def test_a_decorator_that_supplies_nothing_keeps_working():
     task, day = decorated(remind), date(2030, 1, 31)
     assert result_of(task, "database", day) == result_of(task, "", day=str(day)) == (day, 1)
     assert result_of(task, "", str(day), 2) == result_of(task, "", str(day), attempt=2) == (day, 2)
+
+
+def test_without_a_decorator_a_call_may_leave_parameters_open():
+    assert result_of(Queue("typed").task(remind), "", "2030-01-31") == (date(2030, 1, 31), 1)
 
 
 def test_a_new_default_behind_a_decorator_does_not_stop_a_waiting_job():
