@@ -125,13 +125,18 @@ class FaultyReplicas:
         return partition.leader != NO_NODE and bool(others)
 
     async def _send(self, replicas: tuple[FaultyReplica, ...]) -> None:
-        """Send a report, and wait until the decision is in this node's metadata."""
+        """Send a report, and usually wait until the decision is in this node's metadata."""
         is_full = self._is_unfit
+        # A full disk may not store the decision, and the writes to further partitions would wait
+        # for the next report. Only damage must not be reported twice: it costs a leader epoch.
+        may_repeat = self._replicas.faults.is_full and not any(e.is_damaged for e in replicas)
         self._counts_as_full |= is_full
         request = ReportFaults(self._node_id, self._broker_epoch(), is_full, replicas)
         with suppress(ControllerUnavailable, TimeoutError):
             answer = await self._controller.request_decision(request, TIMEOUT_MS)
             if isinstance(answer, Done):
                 self._counts_as_full = is_full
+                if may_repeat:
+                    return
                 async with asyncio.timeout(TIMEOUT_MS / 1000):
                     await self._controller.wait_until_applied(answer.offset)

@@ -389,3 +389,21 @@ async def test_a_slow_follower_catches_up_although_its_leader_keeps_deleting(wor
                 deleting.append(asyncio.create_task(write_and_delete()))
                 await asyncio.sleep(8)
             await asyncio.gather(*deleting)
+
+
+@played
+async def test_a_full_follower_leaves_one_isr_after_the_other_without_a_delay(world):
+    """It cannot store the metadata in which it has left the first one."""
+    follower, leader = world.others(world.controller)
+    replicas = [each.config.node_id for each in (leader, follower, world.controller)]
+    options = {"bootstrap_servers": world.bootstrap}
+    async with AdminClient(**options) as admin, Producer(**options) as producer:
+        assignments = dict.fromkeys(range(3), replicas)
+        await admin.create_topics([NewTopic("orders", replica_assignments=assignments)])
+        for partition in assignments:
+            await producer.send_and_wait("orders", b"pears", partition=partition)
+        follower.fill_disk(is_full=True)
+        for partition in assignments:
+            async with asyncio.timeout(1):  # Simulated time.
+                await producer.send_and_wait("orders", b"plums", partition=partition)
+        follower.fill_disk(is_full=False)
