@@ -13,9 +13,10 @@ import pytest_asyncio
 
 from minikafka.broker.controller import broker_lifecycle, deletions
 from minikafka.broker.controller.brokers import change_broker_state
+from minikafka.broker.controller.command import CommandResult
 from minikafka.broker.controller.topics import NewTopic, create_topic, delete_topic
 from minikafka.broker.handlers.shared.topics import change_topics
-from minikafka.broker.metadata.records import BrokerState
+from minikafka.broker.metadata.records import BrokerState, TopicCreated
 from minikafka.broker.raft.peers import QuorumConfig
 from minikafka.protocol.control import AutoCreateTopics, Done, Heartbeat
 from minikafka.protocol.errors import ErrorCode
@@ -61,6 +62,22 @@ async def test_a_name_is_free_when_each_broker_has_applied_the_deletion(cluster:
     await cluster.beat(3)
     await delete(cluster, "other")
     assert await try_creation(cluster) is None
+
+
+async def test_topics_that_are_created_together_wait_for_the_last_deletion(
+    cluster: Cluster,
+) -> None:
+    await cluster.create("other", 1)
+    await cluster.live(2)
+    await delete(cluster)
+    await cluster.beat(2)
+    await delete(cluster, "other")
+    records = [
+        TopicCreated(topic_id=name.encode().ljust(16), name=name, configs={})
+        for name in ("orders", "other")
+    ]
+    result = await cluster.controller.submit(lambda _: CommandResult(records), name_wait_s=0)
+    assert result.error_code == ErrorCode.REQUEST_TIMED_OUT
 
 
 @pytest.mark.parametrize("ending", ["heartbeat", "fencing"])

@@ -10,7 +10,8 @@ from minikafka.protocol.batch import MAX_SEQUENCE
 from minikafka.protocol.compression import CompressionType
 from minikafka.protocol.errors import ErrorCode
 
-from ..in_process import ServedNode, as_after_kill, batch_of, serving
+from ...support.parts import parts_of
+from ..in_process import ServedNode, as_after_kill, batch_of, produce_request, serving
 from ..replica.unreliable_files import FULL, UnreliableFiles
 
 PRODUCER_ID = 4000
@@ -53,6 +54,24 @@ async def test_a_gap_is_out_of_order(node: ServedNode) -> None:
     await sent(node, 0)
     assert (await sent(node, 2))[0] is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     assert await sent(node, 1) == (ErrorCode.NONE, 1)
+
+
+@pytest.mark.parametrize("count", [1, 2])
+async def test_a_former_leader_reports_no_gap(
+    node: ServedNode, monkeypatch: pytest.MonkeyPatch, count: int
+) -> None:
+    """A request with one partition takes the shortcut when it is repeated."""
+    await node.create("orders", partitions=count)
+    confirmations = parts_of(node.node).server.context.confirmations
+    monkeypatch.setattr(confirmations, "confirm", lambda _, done: done(False))
+    batch = batch_of(producer=(PRODUCER_ID, 0, 5))
+    request, *others = (produce_request("orders", batch, index=each) for each in range(count))
+    for other in others:
+        request.topic_data[0].partition_data += other.topic_data[0].partition_data
+    for _ in range(2):
+        (topic,) = (await node.call(request, 9)).responses
+        errors = [each.error_code for each in topic.partition_responses]
+        assert errors == [ErrorCode.NOT_LEADER_OR_FOLLOWER] * count
 
 
 async def with_deleted_records(node: ServedNode) -> None:

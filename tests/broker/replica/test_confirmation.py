@@ -10,13 +10,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from minikafka.broker.replica.lease.confirmation import MAX_WAIT_S
+from minikafka.broker.replica.lease.confirmation import MAX_WAIT_S, Confirmations
 from minikafka.broker.replica.lease.rules import Leadership, awaited_replicas, view_of
 from minikafka.broker.runtime.outcome import outcome
 
 from ...sim.three_nodes import ThreeNodes
 from ...support.golden import Scene, scenes
 from ...support.parts import parts_of
+from ..handlers.other_brokers import OTHER, change, register
+from ..in_process import ServedNode
 
 
 def metadata(leader_id=1, epoch=5, brokers=(1, 2, 3), topic_id=b"orders"):
@@ -58,6 +60,30 @@ def test_the_rule(scene: Scene):
         decision = "refused" if awaited is None else waiting if awaited else "confirmed"
         lines.append(f"{step:24} -> {decision}" if has_begun else step)
     scene.check("\n".join(lines))
+
+
+async def test_a_suspended_leader_without_followers_is_refused(node: ServedNode):
+    await node.create("orders")
+    node.partition("orders").suspend(True)
+    results: list[bool] = []
+    confirmations = parts_of(node.node).server.context.confirmations
+    confirmations.confirm([node.partition("orders")], results.append)
+    assert results == [False]
+
+
+async def test_a_leader_that_is_elected_again_during_the_wait_is_refused(node: ServedNode):
+    """Another broker has led in between, so the response may be from outdated state."""
+    await node.create("orders")
+    register(node)
+    change(node, "orders", replicas=[1, OTHER], isr=[1, OTHER])
+    silent = SimpleNamespace(send=lambda *_: None)
+    image, loop = parts_of(node.node).controller.image, asyncio.get_running_loop()
+    confirmations = Confirmations(1, image, lambda: silent, loop)
+    leads = outcome(lambda done: confirmations.confirm([node.partition("orders")], done))
+    change(node, "orders", leader=OTHER)
+    change(node, "orders", leader=1, isr=[1])
+    confirmations.roles_changed()
+    assert await leads is False
 
 
 def confirm(nodes: ThreeNodes) -> asyncio.Task[bool]:

@@ -386,6 +386,18 @@ async def test_a_busy_coordinator_does_not_end_the_next_transaction_of_a_known_p
         assert await sent(node, sequence, version=VERIFIES) is ErrorCode.NONE
 
 
+async def test_a_fenced_producer_is_not_told_to_repeat_a_rejected_batch(
+    node: ServedNode, coordinator: Coordinator
+) -> None:
+    del coordinator
+    assert await sent(node, 0) is ErrorCode.NONE
+    node.partition("orders").suspend(True)
+    assert await sent(node, 1) is ErrorCode.NOT_LEADER_OR_FOLLOWER
+    node.partition("orders").suspend(False)
+    await end(node, epoch=1)
+    assert await sent(node, 2) is ErrorCode.INVALID_PRODUCER_EPOCH
+
+
 async def test_a_transactional_batch_needs_a_transactional_id(
     node: ServedNode, coordinator: Coordinator
 ) -> None:
