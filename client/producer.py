@@ -26,7 +26,6 @@ import asyncio
 import contextlib
 import copy
 import logging
-import operator
 import sys
 import time
 from asyncio.tasks import sleep
@@ -68,7 +67,7 @@ from .produce.accumulator import (
 )
 from .produce.buffers import PLAIN_TYPES, as_bytes, header_pairs, value_as_bytes
 from .produce.bulk import BulkAppender, Encoded, Span, room_for
-from .produce.call_order import InTurn, Lines, Place
+from .produce.call_order import AT_ONCE, Lines, Place, Turn
 from .produce.delivery import Delivery
 from .produce.linger import DEFAULT_LINGER_MS
 from .produce.partitioner import (
@@ -457,7 +456,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
 
         records = many_arguments(topic, values, key, partition, keys)
         with self._place_for(topic) as place:
-            await self._send_all(records, note, place.in_turn)
+            await self._send_all(records, note, self._turn(place.in_turn))
         return deliveries
 
     async def send_later(
@@ -487,10 +486,11 @@ class Producer(Client["Running"], Generic[Key, Value]):
             return await self.send(topic, value, key, headers, partition)
         _check_topic(topic)
         with self._place_for(delay_steps.delay_topic_of(topic)) as place:
+            turn = self._turn(place.finish_in_turn)
             known, waits_in = await self._topics_for_later(topic, partition)
             arguments = topic, value, key, headers, partition, None
             record = self._encode_later(waits_in, times_ms, known, arguments, None)
-            return (await self._append_one(record, in_turn=place.finish_in_turn)).delivery()
+            return (await self._append_one(record, turn=turn)).delivery()
 
     async def flush(self, timeout: float | None = None) -> None:
         """Wait until every record sent so far is written or has failed.
@@ -657,12 +657,16 @@ class Producer(Client["Running"], Generic[Key, Value]):
         _check_topic(topic)
         return Place(self._require_accepting().lines, topic)
 
+    def _turn(self, run: Callable[[Callable[[], object]], object]) -> Turn:
+        return Turn(run, self._require_running().sender.transaction_count)
+
     async def _send_in_line(self, arguments: Arguments) -> Delivery:
         """Send a record that may have to wait: for its topic, for memory, or for earlier calls."""
         topic, _, _, _, partition, _ = arguments
         with self._place_for(topic) as place:
+            turn = self._turn(place.finish_in_turn)
             record = self._encode(await self._topic_for(topic, partition), arguments, None)
-            return (await self._append_one(record, in_turn=place.finish_in_turn)).delivery()
+            return (await self._append_one(record, turn=turn)).delivery()
 
     async def _topic_for(self, topic: str, partition: int | None) -> TopicInfo:
         """Return the topic of a record, when it is known and has this partition."""
@@ -718,7 +722,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
         return content
 
     async def _send_all(
-        self, records: Iterable[Arguments], on_span: OnSpan, in_turn: InTurn = operator.call
+        self, records: Iterable[Arguments], on_span: OnSpan, turn: Turn = AT_ONCE
     ) -> None:
         """Append records in chunks of about one batch; their tags count from 0."""
         topics, settings = self._require_accepting().topics, self._settings
@@ -735,22 +739,27 @@ class Producer(Client["Running"], Generic[Key, Value]):
                 size_bytes += len(encoded[1]) + PLACE_BYTES
                 if size_bytes >= chunk_bytes:
                     full, chunk, size_bytes = chunk, [], 0
-                    await self._append_all(full, on_span, in_turn)
+                    await self._append_all(full, on_span, turn)
                     await sleep(0)  # Otherwise the buffer would be full before the sender runs.
         except Exception:
             if chunk:
-                await self._append_all(chunk, on_span, in_turn)
+                await self._append_all(chunk, on_span, turn)
             raise
         if chunk:
-            await self._append_all(chunk, on_span, in_turn)
+            await self._append_all(chunk, on_span, turn)
 
-    async def _append_all(self, records: list[Encoded], on_span: OnSpan, in_turn: InTurn) -> None:
+    async def _append_all(self, records: list[Encoded], on_span: OnSpan, turn: Turn) -> None:
         """Append records when there is memory for all of them; raises KafkaTimeout."""
         running = self._require_accepting()
         append = partial(running.append_all, records, on_span)
         size_bytes = room_for(records)
-        if not await running.sender.append_in_turn(size_bytes, append, self._max_block_ms, in_turn):
-            self._require_accepting()
+        if not await running.sender.append_in_turn(size_bytes, append, self._max_block_ms, turn):
+            if turn.is_outlived(self._require_accepting().sender.transaction_count):
+                raise KafkaError.of(
+                    ErrorCode.INVALID_TXN_STATE,
+                    "the transaction ended while this call was waiting, so its records are left "
+                    "out: await each send within its transaction",
+                )
             limit_bytes = self._settings.buffer_memory_bytes
             raise KafkaTimeout(
                 f"the buffer of {limit_bytes} bytes was full for {self._max_block_ms} ms: the "
@@ -759,7 +768,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
             )
 
     async def _append_one(
-        self, record: Encoded, on_span: OnSpan | None = None, in_turn: InTurn = operator.call
+        self, record: Encoded, on_span: OnSpan | None = None, turn: Turn = AT_ONCE
     ) -> Span:
         """Append one record when there is memory for it; raises KafkaTimeout."""
         spans: list[Span] = []
@@ -770,7 +779,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
                 on_span(span)
 
         try:
-            await self._append_all([record], note, in_turn)
+            await self._append_all([record], note, turn)
         except asyncio.CancelledError:
             for span in spans:
                 span.delivery().cancel()  # The program does not get it, so it cannot check it.

@@ -8,14 +8,29 @@ calls are fast again. If each call had to wake up for its turn, busy tasks would
 fast as others leave it.
 """
 
+import operator
 from collections import deque
 from collections.abc import Callable
-from typing import Self
+from typing import Final, NamedTuple, Self
 
-InTurn = Callable[[Callable[[], object]], object]
-"""Calls a function when the earlier calls allow it: a method of a Place, or `operator.call`."""
 Lines = dict[str, deque["Place"]]
 """The places of the unfinished calls of each topic, oldest first; no line is empty."""
+
+
+class Turn(NamedTuple):
+    """When a call may append its records, and to which transaction they belong."""
+
+    run: Callable[[Callable[[], object]], object]
+    """Calls a function when the earlier calls allow it; see `Place`."""
+    transaction_count: int | None
+    """How many transactions had begun before the call; None if it has not waited since."""
+
+    def is_outlived(self, transaction_count: int) -> bool:
+        """Return whether another transaction has begun, which must not get the call's records."""
+        return self.transaction_count not in (None, transaction_count)
+
+
+AT_ONCE: Final = Turn(operator.call, None)
 
 
 class Place:

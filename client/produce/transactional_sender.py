@@ -137,6 +137,7 @@ class TransactionalSender(Sender):
     def begin(self) -> None:
         """Begin a transaction."""
         self.transaction.begin(self._network.feature_level(FEATURE))
+        self.transaction_count += 1
         self._is_commit_cancelled = False
         self._update()
 

@@ -7,7 +7,7 @@ from collections import deque
 
 import pytest
 
-from minikafka import KafkaTimeout, Producer, sync
+from minikafka import KafkaError, KafkaTimeout, Producer, sync
 from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.produce.call_order import Place
 from minikafka.serializers import json_serializer
@@ -102,6 +102,32 @@ async def test_the_wait_behind_an_earlier_call_ends_and_its_record_is_dropped(sh
             await producer.send(topic, b"1")
         await producer.send(topic, b"2")
     assert numbers_in(shared_broker, topic) == [2]
+
+
+@pytest.mark.broker_process
+@pytest.mark.parametrize("is_known", [False, True])
+async def test_a_waiting_call_does_not_pass_into_the_next_transaction(
+    shared_broker, topic, is_known
+):
+    async with Producer(**shared_broker.client_options, transactional_id=topic) as producer:
+        if is_known:
+            await producer.partitions_for(topic)
+        await producer.begin_transaction()
+        with Place(producer._running.lines, topic if is_known else "other"):
+            calls = asyncio.gather(
+                producer.send(topic, b"1"),
+                producer.send_many(topic, [b"2"]),
+                producer.send_later(topic, b"3", delay_s=3000),
+                return_exceptions=True,
+            )
+            await asyncio.sleep(0)
+            await producer.abort_transaction()
+            await producer.begin_transaction()
+        await producer.send(topic, b"4")
+        results = await calls
+        await producer.commit_transaction()
+    assert numbers_in(shared_broker, topic) == [4]
+    assert all(isinstance(e, KafkaError) and "transaction ended" in str(e) for e in results)
 
 
 def reused_buffer(view=lambda buffer: buffer):
