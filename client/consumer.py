@@ -32,6 +32,7 @@ import sys
 import time
 from asyncio.tasks import sleep
 from collections.abc import (
+    AsyncGenerator,
     AsyncIterator,
     Callable,
     Coroutine,
@@ -59,14 +60,14 @@ from .consume.feed import PartitionFeed
 from .consume.fetcher import FetcherSettings
 from .consume.positions import READ_COMMITTED, READ_UNCOMMITTED, PositionSettings
 from .consume.readers import (
+    AsyncLoop,
     Call,
     Loop,
     Reader,
-    Restartable,
     SoleReader,
     current_reader,
+    going_on,
     may_have_failed,
-    start_loop,
 )
 from .consume.session import (
     ConsumerSession,
@@ -489,7 +490,7 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
 
     def __aiter__(self) -> AsyncIterator[ConsumerRecord[Key, Value]]:
         """Yield records without end, as `async for record in consumer`."""
-        return start_loop(partial(self._records, None))
+        return AsyncLoop(partial(self._records, None))
 
     def until_end(self) -> AsyncIterator[ConsumerRecord[Key, Value]]:
         """Yield the records up to the ends that the partitions have when this loop gets them.
@@ -500,7 +501,7 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         Raises OpenTransaction if a transaction hides records for 5 seconds, and KafkaTimeout after
         `default_api_timeout_ms` without progress.
         """
-        return Restartable(partial(start_loop, partial(self._records, Ends())))
+        return AsyncLoop(partial(self._records, Ends()))
 
     def batches(
         self, size: int = 100, timeout_ms: int = 1000, *, until_end: bool = False
@@ -512,32 +513,35 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         `until_end()` does.
         """
         check_batch_options(size, timeout_ms)
-        generate = partial(self._batches, size, timeout_ms, Ends() if until_end else None)
-        return Restartable(partial(start_loop, generate))
+        return AsyncLoop(partial(self._batches, size, timeout_ms, Ends() if until_end else None))
 
-    async def _records(self, ends: Ends | None, loop: Loop) -> AsyncIterator[ConsumerRecord]:
+    async def _records(self, ends: Ends | None, loop: Loop) -> AsyncGenerator[ConsumerRecord]:
         subscription = self._subscription
-        while True:
-            call = Call(current_reader(), sys.exception(), loop, ends)
-            state = await self._wait_for_records(None, call)
-            if state is None and ends is not None:
-                return
-            epoch = subscription.epoch
-            for record in (state and state.decoding) or ():
-                self._returned = record
-                yield record
-                self._returned = None
-                self._since_yield += 1
-                if subscription.epoch != epoch or self._since_yield >= RECORDS_BETWEEN_YIELDS:
-                    break
+        with going_on(loop):
+            while True:
+                call = Call(current_reader(), sys.exception(), loop, ends)
+                state = await self._wait_for_records(None, call)
+                if state is None and ends is not None:
+                    return
+                epoch = subscription.epoch
+                for record in (state and state.decoding) or ():
+                    self._returned = record
+                    yield record
+                    if self._returned is not record:
+                        break  # Another call may have stopped this partition at a bad record.
+                    self._returned = None
+                    self._since_yield += 1
+                    if subscription.epoch != epoch or self._since_yield >= RECORDS_BETWEEN_YIELDS:
+                        break
 
     async def _batches(
         self, size: int, timeout_ms: int, ends: Ends | None, loop: Loop
-    ) -> AsyncIterator[list[ConsumerRecord]]:
-        while batch := await self._collect(
-            Call(current_reader(), sys.exception(), loop, ends), size, timeout_ms
-        ):
-            yield list(chain.from_iterable(batch.values()))
+    ) -> AsyncGenerator[list[ConsumerRecord]]:
+        with going_on(loop):
+            while batch := await self._collect(
+                Call(current_reader(), sys.exception(), loop, ends), size, timeout_ms
+            ):
+                yield list(chain.from_iterable(batch.values()))
 
     async def position(self, partition: Partition) -> int:
         """Return the offset of the next record to return; wait until it is known."""
@@ -771,7 +775,7 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
                 recurs |= any(
                     error is each.error for each in self._subscription.partitions.values()
                 )
-                if not (recurs and any(each.collected for each in states)):
+                if running.is_changing or not (recurs and any(each.collected for each in states)):
                     for state in states:
                         state.put_back_collected()
                     self._wake()
@@ -784,11 +788,15 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         self, states: dict[PartitionState, None], call: Call, size: int, timeout_ms: int
     ) -> None:
         """Collect records in their partitions, and add these to `states`."""
-        network, deadline_ms, count = self._require_running().network, None, 0
+        running, deadline_ms, count = self._require_running(), None, 0
+        network = running.network
         while count < size:
             state = await self._wait_for_records(deadline_ms, call)
             count = sum(len(each.collected) for each in states)  # A rebalance may drop some.
-            if state is None and (count or deadline_ms is None):
+            if state is None and running.is_changing:
+                # The change commits the returned records, and may revoke their partitions.
+                deadline_ms = network.now_ms() + CHECK_MS
+            elif state is None and (count or deadline_ms is None):
                 return
             if not count:
                 deadline_ms = None

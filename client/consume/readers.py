@@ -14,7 +14,8 @@ import asyncio
 import threading
 import weakref
 from asyncio.tasks import sleep
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator
+from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, Final, NamedTuple, TypeVar
 
@@ -84,30 +85,48 @@ class SoleReader:
         return None if loop.starter in (reader, call.reader) else loop.starter
 
 
-class Restartable(AsyncIterator[T]):
-    """An iterator that goes on after an exception, where a generator would seem to have ended."""
+class AsyncLoop(AsyncIterator[T]):
+    """An iterator that goes on after an exception, where a generator would seem to have ended.
 
-    def __init__(self, start: Callable[[], AsyncIterator[T]]) -> None:
-        self._start = start
-        self._current: AsyncIterator[T] | None = None
+    Its generator has to run inside `going_on`.
+    """
+
+    # `__anext__` holds the generator's own method. A method of this class would be a call more for
+    # each record.
+    __slots__ = ("__anext__", "__weakref__", "_generate", "_generator", "_loop")
+
+    def __init__(self, generate: Callable[[Loop], AsyncGenerator[T]]) -> None:
+        """Begin a loop of the calling task."""
+        self._generate = generate
+        self._loop = Loop(current_reader())
+        self._loop.iterator = weakref.ref(self)
+        _looping.set(weakref.ref(self._loop.starter))
+        self.restart()
 
     def __aiter__(self) -> AsyncIterator[T]:
-        return self._start()  # The generator itself, which is faster than `__anext__`.
+        return AsyncLoop(self._generate)  # The `async for` may be in another task.
 
-    async def __anext__(self) -> T:
-        current, self._current = self._current or self._start(), None
-        value = await anext(current)
-        self._current = current
-        return value
+    def restart(self) -> None:
+        """Take the next values from a new generator."""
+        self._generator = self._generate(self._loop)
+        self.__anext__ = self._generator.__anext__
+
+    async def aclose(self) -> None:
+        """End the loop, as for `contextlib.aclosing`."""
+        await self._generator.aclose()
 
 
-def start_loop(generate: Callable[[Loop], AsyncIterator[T]]) -> AsyncIterator[T]:
-    """Return the generator of a new loop of the calling task."""
-    loop = Loop(current_reader())
-    _looping.set(weakref.ref(loop.starter))
-    iterator = generate(loop)
-    loop.iterator = weakref.ref(iterator)
-    return iterator
+@contextmanager
+def going_on(loop: Loop) -> Generator[None]:
+    """Replace the generator of an `AsyncLoop` if an exception ends it."""
+    try:
+        yield
+    except GeneratorExit:
+        raise
+    except BaseException:
+        # No variable keeps the iterator, because the traceback would then hide a `break`.
+        getattr(loop.iterator(), "restart", lambda: None)()
+        raise
 
 
 def current_reader() -> Reader:

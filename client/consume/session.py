@@ -188,6 +188,11 @@ class ConsumerSession:
         is_member = self.group is not None and self.selection is not None
         return is_member and self.fetcher.positions.first_assignment.is_pending
 
+    @property
+    def is_changing(self) -> bool:
+        """Whether a change of the assignment is under way, so no records may be handed out."""
+        return self.group is not None and self.group.is_changing
+
     async def prepare_seek(self, time: int) -> None:
         """Let a seek to a time, as in ListOffsets, include the partitions not assigned yet."""
         positions = self.fetcher.positions
@@ -377,6 +382,11 @@ class GroupSession:
         self._timer: asyncio.TimerHandle | None = None
         if settings.auto_commit_interval_ms is not None:
             self._schedule_commit(settings.auto_commit_interval_ms)
+
+    @property
+    def is_changing(self) -> bool:
+        """Whether `poll` has begun a change of the assignment, and not seen its end."""
+        return self._changing is not None
 
     def subscribe(self, topics: Sequence[str]) -> None:
         """Join the group, or change the topics of the member."""

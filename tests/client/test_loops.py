@@ -215,6 +215,39 @@ def test_a_bad_record_ends_its_batch_and_the_loop_can_go_on(orders, new):
         assert list(map(values, batches)) == [[8, 9, 10, 11]]
 
 
+LOOPS = {
+    "for": lambda consumer: consumer,
+    "until_end": lambda consumer: consumer.until_end(),
+    "batches": lambda consumer: consumer.batches(1, until_end=True),
+}
+
+
+@pytest.mark.parametrize("form", LOOPS)
+async def test_a_cancelled_step_does_not_end_the_loop(orders, form):
+    orders.write(3)
+    async with Consumer(orders.name, **orders.options) as consumer:
+        steps = aiter(LOOPS[form](consumer))
+        for _ in range(2):
+            with pytest.raises(TimeoutError):
+                async with asyncio.timeout(0):
+                    await anext(steps)
+        assert all([await anext(steps, None) for _ in range(3)])
+        assert form == "for" or await anext(steps, None) is None
+
+
+@pytest.mark.parametrize("inner", ["batches", "getmany"])
+def test_a_loop_stops_at_a_bad_record_that_a_call_inside_it_has_met(orders, new, inner):
+    with sync.Producer(bootstrap_servers=orders.servers, linger_ms=60_000) as producer:
+        producer.send_many(orders.name, [b"0", b"1", b"?", b"3"], partition=0)
+    with new() as consumer:
+        records = iter(consumer)
+        assert next(records).value == 0
+        [rest] = consumer.getmany().values() if inner == "getmany" else [next(consumer.batches())]
+        assert values(rest) == [1]
+        with pytest.raises(DeserializationError):
+            next(records)
+
+
 @pytest.mark.parametrize("goes_on", [False, True])
 def test_ctrl_c_in_a_batch_loses_no_record(orders, new, goes_on):
     def deserialize(data: bytes) -> int:

@@ -12,7 +12,7 @@ from minikafka import KafkaError, KafkaTimeout, NewTopic, Producer, RebalanceLis
 
 from ...sim.quiet import quiet as quiet
 from ...support import effort
-from .simulated_group import KINDS, SimulatedGroup
+from .simulated_group import KINDS, METADATA_AGE_S, SimulatedGroup
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("kind", KINDS)]
 
@@ -234,5 +234,80 @@ def test_a_run_without_progress_says_why(kind, reason):
                 await group.shut_down(group.machine(1))
             with pytest.raises(KafkaTimeout, match=f"no progress for 8000 ms.*{reason}"):
                 [each async for each in records]
+
+    SimulatedGroup(kind).run(tell)
+
+
+def test_a_batch_whose_time_ends_in_a_rebalance_waits_for_it(kind):
+    class SlowListener(RebalanceListener):
+        async def on_partitions_revoked(self, revoked) -> None:
+            await asyncio.sleep(30)
+            await self.consumer.commit()
+
+    async def tell(group):
+        async def join() -> None:
+            await group.until(first.assignment)
+            async with group.consumer(enable_auto_commit=False) as second:
+                while True:
+                    await second.getmany(1000)
+
+        first = listener.consumer = group.consumer(auto_offset_reset="earliest")
+        first.subscribe(["t"], listener=listener)
+        async with first:
+            joining = asyncio.create_task(join())
+            batch = await anext(first.batches(100, 20_000))
+            assert {each[:2] for each in batch} <= first.assignment()
+            await asyncio.sleep(30)
+            committed = await group.admin.list_group_offsets("g")
+            first.subscribe(["t"])
+            joining.cancel()
+            await asyncio.wait([joining])
+        assert [committed["t", each.partition].offset for each in batch] == [0] * len(batch)
+
+    listener = SlowListener()
+    SimulatedGroup(kind).run(tell)
+
+
+def test_the_time_of_a_batch_counts_from_its_first_record(kind):
+    async def tell(group):
+        async with group.consumer() as consumer:
+            collecting = asyncio.ensure_future(anext(consumer.batches(100, 10_000)))
+            for _ in range(4):
+                await asyncio.sleep(7)
+                await group.write()
+            assert len(await collecting) == 4
+
+    SimulatedGroup(kind).run(tell)
+
+
+def test_a_topic_that_is_created_again_gets_a_new_end(kind):
+    async def tell(group):
+        async with group.consumer(auto_offset_reset="earliest") as consumer:
+            records = consumer.until_end()
+            await anext(records)
+            await group.admin.delete_topics(["t"])
+            await group.admin.create_topics([NewTopic("t", 2)])
+            for _ in range(3):
+                await group.write()
+            await asyncio.sleep(2 * METADATA_AGE_S)
+            assert {(each[:2], each.offset) async for each in records} == group.written
+
+    SimulatedGroup(kind).run(tell)
+
+
+def test_a_fetch_from_beyond_the_end_leaves_no_gap(kind):
+    async def tell(group):
+        options = {"auto_offset_reset": "earliest", "fetch_max_wait_ms": 10_000}
+        async with group.consumer(**options) as consumer:
+            records = consumer.until_end()
+            got = [await anext(records), await consumer.getone()]
+            for _ in range(2):
+                await group.write()
+            await asyncio.sleep(1)  # The consumer fetches these records, and waits for more.
+            got += [each async for each in records]
+            reading = asyncio.ensure_future(anext(consumer.batches(8 - len(got), 60_000)))
+            await group.write()
+            got += await reading
+        assert sorted(each.offset for each in got) == [0, 0, 1, 1, 2, 2, 3, 3]
 
     SimulatedGroup(kind).run(tell)
