@@ -86,6 +86,11 @@ def committable(offsets: Offsets | ConsumerRecord) -> dict[TopicPartition, Offse
     if isinstance(offsets, ConsumerRecord):
         name = TopicPartition(offsets.topic, offsets.partition)
         return {name: OffsetAndMetadata(offsets.offset + 1, leader_epoch=offsets.leader_epoch)}
+    if not hasattr(offsets, "items"):
+        raise TypeError(
+            f"offsets must be a record or a mapping, not {type(offsets).__name__}: for a batch, "
+            "pass {(r.topic, r.partition): r.offset + 1 for r in batch}"
+        )
     return {
         TopicPartition(*name): OffsetAndMetadata(each) if isinstance(each, int) else each
         for name, each in offsets.items()

@@ -198,6 +198,16 @@ def test_a_batch_is_processed_when_the_next_is_asked_for(orders, new, size, capl
     assert f"up to {size} records again" in caplog.text
 
 
+def test_the_error_for_a_batch_as_offsets_shows_what_to_commit(orders, new):
+    orders.write(6)
+    with new(enable_auto_commit=False) as consumer:
+        [batch] = consumer.batches(10, DEADLINE_MS, until_end=True)
+        with pytest.raises(TypeError, match=r"not list: .*r\.offset \+ 1 for r in batch"):
+            consumer.commit(batch)
+        consumer.commit({(r.topic, r.partition): r.offset + 1 for r in batch})
+    assert orders.committed() == {0: 3, 1: 3}
+
+
 def test_a_batch_ends_after_its_time(orders, new):
     orders.write(1)
     with new() as consumer:
