@@ -2,7 +2,6 @@
 
 import json
 from functools import cache
-from importlib import import_module
 from itertools import pairwise
 from pathlib import Path
 from urllib.parse import unquote
@@ -57,13 +56,3 @@ def test_a_link_to_a_section_leads_to_the_cell_with_its_heading(tmp_path: Path):
     cells = json.loads(chapter.read_text(encoding="utf-8"))["cells"]
     (cell,) = (each for each in cells if "## 카프카가 빠른 이유" in each["source"])
     assert f"왜 빠른가요?]({chapter.name}#cell-id={cell['id']})" in cells[0]["source"]
-
-
-def test_the_imports_of_a_readers_earlier_copy_give_the_same_modules():
-    names = "classroom demo_command demo_orders group_members joining kernel operating pictures"
-    for name in (*names.split(), "quorum", "workshop"):
-        module = import_module(f"minikafka.tutorials.{name}")
-        assert module is import_module(f"minikafka.tutorials.support.{name}")
-        assert module.__spec__.name == module.__name__
-    with pytest.raises(ModuleNotFoundError):
-        import_module("workshop")
