@@ -253,7 +253,7 @@ def decisions() -> str:
 
 
 def source_tree() -> str:
-    """The packages, higher layers first; those of broker and client with their docstrings."""
+    """The packages of broker and client with their docstrings, higher layers first."""
     tool = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]
     tool |= tomllib.loads((ROOT / ".ci/imports.toml").read_text())["tool"]
     layers = [
@@ -272,8 +272,6 @@ def source_tree() -> str:
             if package.startswith(("minikafka.broker", "minikafka.client")):
                 yield f"{folder:<19}{(import_module(package).__doc__ or '').splitlines()[0]}"
                 yield from lines(package, f"{indent}  ")
-            else:
-                yield folder
 
     return "\n".join(["```text", *lines("minikafka", ""), "```"])
 
