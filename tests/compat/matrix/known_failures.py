@@ -20,6 +20,8 @@ class KnownFailure(NamedTuple):
     detail: str
     """A regular expression that occurs in the detail of the result."""
     reason: str
+    after_s: float = 0.0
+    """If the cause is a time limit of the client, an earlier failure is another fault."""
 
     def concerns(self, cell: Cell, outcome: Outcome) -> bool:
         return outcome == self.outcome and re.fullmatch(self.cells, str(cell)) is not None
@@ -41,6 +43,16 @@ IN_CLIENTS = (
         "that waits for a follower. It then closes the connection, which fails that request "
         "(librdkafka 2.15, rdkafka_request.c, `rd_kafka_ConsumerGroupHeartbeatRequest`, and "
         "rdkafka_broker.c, `rd_kafka_broker_timeout_scan`)",
+        after_s=5.0,
+    ),
+    KnownFailure(
+        r"\w+ follower minikafka share_accept",
+        Outcome.ERROR,
+        "NETWORK_EXCEPTION",
+        "Our share consumer cannot tell a leader that waits for 9 s, as on an overloaded machine, "
+        "from a connection that has died in silence, and reports the acknowledgement as "
+        "unconfirmed (client/network/silent_connections.py, `COSTLY_SILENT_S`)",
+        after_s=9.0,
     ),
     KnownFailure(
         r"(kill|stop) leader confluent (end_offset|offset_for_time)",
@@ -85,7 +97,8 @@ ONLY_ON_KAFKA = (
 def reason_for(cell: Cell, result: Result, known: Sequence[KnownFailure]) -> str | None:
     """Return why a result is acceptable, which is "" if it needs no reason; None if it is not."""
     for each in known:
-        if each.concerns(cell, result.outcome) and re.search(each.detail, result.detail):
+        is_alike = re.search(each.detail, result.detail) and result.after_s >= each.after_s
+        if is_alike and each.concerns(cell, result.outcome):
             return each.reason
     may_fail = cell.victim != Victim.FOLLOWER
     if result.outcome == Outcome.RIGHT or (result.outcome == Outcome.ERROR and may_fail):
