@@ -36,6 +36,15 @@ IN_CLIENTS = (
         "not try another (aiokafka 0.15, admin/client.py, `_send_request`)",
     ),
     KnownFailure(
+        "pause follower aiokafka commit",
+        Outcome.ERROR,
+        "CommitFailedError",
+        "After a commit has timed out at the broker, aiokafka asks a random node for the "
+        "coordinator. If that is the paused one, it sends no heartbeats meanwhile, and its session "
+        "of 10 s expires (aiokafka 0.15, client.py, `coordinator_lookup`)",
+        after_s=10.0,
+    ),
+    KnownFailure(
         r"\w+ follower confluent kip848_commit",
         Outcome.ERROR,
         "_TIMED_OUT",
