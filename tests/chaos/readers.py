@@ -23,7 +23,6 @@ from .transactions import SESSION_TIMEOUT_MS, Contents
 READERS = ("confluent", "aiokafka", "Java")
 PAUSE_S = 0.5
 """Between two polls, each of which is followed by a commit."""
-CATCH_UP_S = DEADLINE_S / 2
 
 
 class Reader(Progress):
@@ -81,8 +80,8 @@ def follow(bootstrap: str, reader: Reader, stop: threading.Event) -> None:
 
 
 def catch_up(bootstrap: str, readers: Sequence[Reader], written: Contents) -> None:
-    """Let all groups read to the end, or for CATCH_UP_S if they have skipped the last records."""
-    end_s = time.monotonic() + CATCH_UP_S
+    """Let all groups read to the end, or until the deadline if they skip the last records."""
+    end_s = time.monotonic() + DEADLINE_S
 
     def is_done(reader: Reader) -> bool:
         return reader.has_reached_end(written) or time.monotonic() > end_s
