@@ -48,15 +48,17 @@ class GroupReader:
         """Return all groups with their lag, in order of name.
 
         With a topic, return the groups that have offsets in it, with their lag there. If
-        a coordinator does not answer, its groups keep their last state and offsets.
+        a coordinator does not answer, its groups keep their last state, but `is_old` and no lag.
         """
-        groups, ends = await self._reader.shared("groups", self._find_groups_and_ends)
+        groups, old, ends = await self._reader.shared("groups", self._find_groups_and_ends)
         if topic is not None:
             ends = {name: each for name, each in ends.items() if name.topic == topic}
         cluster = await self._reader.fresh()
         return [
-            listed_group(group, _in_whole_topics(cluster, positions, positions), ends)
-            for _, (group, positions) in sorted(groups.items())
+            listed_group(group, {}, ends) | {"is_old": True}
+            if group_id in old
+            else listed_group(group, _in_whole_topics(cluster, positions, positions), ends)
+            for group_id, (group, positions) in sorted(groups.items())
             if topic is None or any(name in ends for name in positions)
         ]
 
@@ -86,7 +88,7 @@ class GroupReader:
 
         Groups with members come first. Omits the groups whose coordinator does not answer.
         """
-        groups, _ = await self._reader.shared("groups", self._find_groups_and_ends)
+        groups, _, _ = await self._reader.shared("groups", self._find_groups_and_ends)
         listed = [group for group, positions in groups.values() if (topic, index) in positions]
         listed.sort(key=lambda group: (group.state == EMPTY, group.group_id))
         requests = (self.describe_group(each.group_id) for each in listed[:MAX_READERS])
@@ -98,12 +100,13 @@ class GroupReader:
             if (row["topic"], row["partition"]) == (topic, index)
         ]
 
-    async def _find_groups_and_ends(self) -> tuple[Groups, Ends]:
-        """Return the groups, and the offsets of their topics."""
-        groups = await self.find_groups()
+    async def _find_groups_and_ends(self) -> tuple[Groups, set[str], Ends]:
+        """Return the result of `_find_groups`, and the offsets of the groups' topics."""
+        groups, old = await self._find_groups()
         names = {name for _, offsets in groups.values() for name in offsets}
         cluster = await self._reader.fresh()
-        return groups, await self._ends_of(_existing(cluster, _in_whole_topics(cluster, names, {})))
+        partitions = _existing(cluster, _in_whole_topics(cluster, names, {}))
+        return groups, old, await self._ends_of(partitions)
 
     async def _ends_of(self, partitions: list[Partition]) -> Ends:
         unknown = dict.fromkeys(TopicPartition(each.topic, each.index) for each in partitions)
@@ -111,6 +114,10 @@ class GroupReader:
 
     async def find_groups(self) -> Groups:
         """Return all groups with their positions; raises KafkaTimeout if no node answers."""
+        return (await self._find_groups())[0]
+
+    async def _find_groups(self) -> tuple[Groups, set[str]]:
+        """Return all groups, and the ids of those whose positions are from an earlier answer."""
         node_ids = [each.id for each in (await self._reader.fresh()).brokers]
         answers = await asyncio.gather(*map(self._groups_of, node_ids))
         if all(answer is None for answer in answers):
@@ -120,7 +127,7 @@ class GroupReader:
             for node_id, answer in zip(node_ids, answers, strict=True)
             if answer is not None
         }
-        await asyncio.gather(
+        missed = await asyncio.gather(
             *(
                 self._update_share_group(groups, group)
                 for groups in found.values()
@@ -133,7 +140,7 @@ class GroupReader:
         # New answers come last, because a group may have moved away from a silent node.
         for node_id in sorted(node_ids, key=lambda node_id: node_id in found):
             groups |= self._last_groups.get(node_id, {})
-        return groups
+        return groups, set(groups).difference(*found.values()).union(*missed)
 
     async def _groups_of(self, node_id: int) -> Groups | None:
         """Return the groups that a node coordinates, or None if it does not answer.
@@ -154,12 +161,14 @@ class GroupReader:
         positions |= committed
         return {each.group_id: (each, positions.get(each.group_id, {})) for each in groups}
 
-    async def _update_share_group(self, groups: Groups, group: GroupListing) -> None:
-        """Replace the positions of a share group in `groups`, if they arrive in time."""
+    async def _update_share_group(self, groups: Groups, group: GroupListing) -> set[str]:
+        """Replace the positions of a share group in `groups`; return its id if they are late."""
         _, admin = await self._reader.connect()
         found = await or_nothing(read_positions(admin, group.group_id, True), PART_TIMEOUT_S)
-        if found is not None:
-            groups[group.group_id] = group, found
+        if found is None:
+            return {group.group_id}
+        groups[group.group_id] = group, found
+        return set()
 
     async def _windows_of(
         self, group_id: str, partitions: Iterable[Partition]

@@ -100,6 +100,18 @@ def test_without_a_majority_no_page_shows_an_old_lag_or_leader(flow):
     flow.until_text("tbody tr:has-text('Node 3')", "not serving")
 
 
+def test_the_list_marks_a_group_whose_coordinator_does_not_answer(flow):
+    group_id = flow.request("GET", "/api/flow")["run"]["group_id"]
+    coordinator = flow.request("GET", f"/api/groups/{group_id}")["coordinator_id"]
+    flow.open("groups")
+    lag = flow.page.locator("tbody td").last
+    flow.until(lambda: lag.count() and lag.inner_text().isdigit())
+    assert "last known" not in flow.page.inner_text("tbody")
+    flow.request("POST", f"/api/nodes/{coordinator}/pause")
+    flow.until_text("tbody", "last known")
+    assert lag.inner_text() == "\u2013"
+
+
 def test_the_overview_does_not_draw_a_node_that_is_cut_off_as_empty(flow):
     flow.open("overview")
     flow.until(lambda: flow.page.locator(".replica:has(.segments)").count() == 9)

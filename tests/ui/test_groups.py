@@ -1,7 +1,13 @@
 """Consumer groups (KIP-848) and share groups in the web UI."""
 
+from unittest.mock import AsyncMock
+
 from minikafka import Consumer, ShareConsumer, TopicPartition
 from minikafka.client.admin import GroupDescription, GroupMember
+from minikafka.client.administration.positions import Position
+from minikafka.client.cluster import PartitionOffsets
+from minikafka.client.errors import KafkaTimeout
+from minikafka.ui import groups
 from minikafka.ui.group_rows import described_group
 
 
@@ -41,7 +47,16 @@ def test_a_moving_partition_has_its_target_even_without_an_owner():
     assert [(each["member_ids"], each["target_id"]) for each in rows] == [(["a"], "b"), ([], "b")]
 
 
-async def test_a_share_group_is_configured_described_reset_and_deleted(page, shared_broker):
+def test_deleted_records_do_not_count_as_without_a_commit():
+    name = TopicPartition("t", 0)
+    ends = {name: PartitionOffsets(start=9, high_watermark=12, end=14)}
+    (row,) = described_group("g", None, {name: Position()}, ends, ())["partitions"]
+    assert (row["lag"], row["without_commit"]) == (None, 3)
+
+
+async def test_a_share_group_is_configured_described_reset_and_deleted(
+    page, shared_broker, monkeypatch
+):
     await page.request("POST", "/api/topics", {"name": "parcels", "partitions": 1})
     for _ in range(3):
         await page.request("POST", "/api/topics/parcels/messages", {})
@@ -75,5 +90,9 @@ async def test_a_share_group_is_configured_described_reset_and_deleted(page, sha
     assert [(each["before"], each["after"]) for each in plan["partitions"]] == [(0, 2)]
     (listed,) = await page.get("/api/topics/parcels/groups")
     assert (listed["type"], listed["lag"]) == ("share", 1)
+    with monkeypatch.context() as patch:
+        patch.setattr(groups, "read_positions", AsyncMock(side_effect=KafkaTimeout("no answer")))
+        (old,) = await page.wait_for("/api/topics/parcels/groups", lambda rows: "is_old" in rows[0])
+    assert old["lag"] is None
     assert (await page.request("DELETE", path)).status == 200
     assert (await page.request("GET", path)).status == 404

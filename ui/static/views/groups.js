@@ -19,7 +19,11 @@ export function groupTable(app) {
   const table = new Table([
     { title: "name", value: (row) => row.group_id, cell: (row) => nameLink("groups", row.group_id) },
     { title: "type", value: (row) => row.type, cell: (row) => groupType(row.type) },
-    { title: "state", value: (row) => row.state, cell: (row) => groupState(row.state) },
+    {
+      title: "state",
+      value: (row) => row.state,
+      cell: (row) => [groupState(row.state), row.is_old && h("small", { class: "aside quiet" }, t("cluster.oldGroup"))],
+    },
     numberColumn("lagOfGroup", "lag", { cell: lagOf }),
   ], app.redraw, (row) => row.group_id);
   return (rows) => h("div", { class: "names" }, table.render(rows, (row) => row.group_id));
