@@ -4,9 +4,12 @@ import asyncio
 import gc
 import socket
 from contextlib import suppress
+from unittest.mock import AsyncMock, Mock
+
+import pytest
 
 from minikafka import AdminClient, NewTopic, Producer, TopicPartition
-from minikafka.client.errors import KafkaTimeout
+from minikafka.client.errors import KafkaError, KafkaTimeout
 from minikafka.testing.ports import ReservedPorts
 from minikafka.ui import answers, reading, server
 
@@ -85,6 +88,15 @@ async def test_errors_are_sentences(page):
     )
     status, value = await page.request("GET", "/api/configs/broker/one")
     assert (status, value) == (400, {"error": "the id of a broker is a number, not 'one'"})
+
+
+async def test_a_stopped_node_is_known_by_its_replicas(monkeypatch):
+    topics = {"orders": Mock(partitions=[Mock(replicas=(1, 2))])}
+    reader = reading.ClusterReader("127.0.0.1:1")
+    monkeypatch.setattr(reader, "fresh", AsyncMock(return_value=Mock(topics=topics)))
+    await reader.require_node(2)
+    with pytest.raises(KafkaError, match="has no node 3"):
+        await reader.require_node(3)
 
 
 async def test_other_websites_get_nothing(page):
