@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from playwright.sync_api import expect
 
-from minikafka import NewTopic, sync
+from minikafka import NewTopic, TopicPartition, sync
 from minikafka.tasks import Job
 from minikafka.testing import Broker, Cluster
 
@@ -87,6 +87,17 @@ def test_the_newest_records_say_that_they_are_old_and_follow_a_new_topic(desk):
     create_again(desk, b"other")
     expect(values.or_(note).filter(has_text=re.compile("other|changed"))).to_be_visible()
     expect(values.filter(has_text="first")).to_have_count(0)
+
+
+def test_a_page_before_the_end_of_the_topic_does_not_grow_old(desk):
+    topic = desk.topic(b"first", *[b"x"] * 60)
+    page = desk.open(f"topics/{topic}?position=beginning")
+    first = page.locator(".records .value").first
+    expect(first).to_have_text("first")
+    desk.write(topic, b"last")
+    desk.admin.delete_records({TopicPartition(topic, 0): 1})
+    expect(first).to_have_text("x")  # So the page knows the new end too.
+    expect(page.get_by_text("The topic has changed")).to_have_count(0)
 
 
 def test_new_records_leave_with_a_deletion(desk):

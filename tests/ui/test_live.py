@@ -96,12 +96,13 @@ async def test_a_state_has_the_acks_of_the_writes_to_its_partition_and_topic(pag
 
     path, topic = "/api/topics/written", {"name": "written", "partitions": 2}
     assert (await page.request("POST", "/api/topics", topic)).status == 200
-    for acks in (1, "all"):
-        await page.request("POST", f"{path}/messages", {"partition": 1, "acks": acks})
+    for acks in ({"acks": 1}, {"acks": "all"}, {}):
+        await page.request("POST", f"{path}/messages", {"partition": 1, **acks})
     assert await writes(0) == []
     assert await writes(1) == [
         {"offset": 0, "epoch": 0, "is_early": True},
         {"offset": 1, "epoch": 0, "is_early": False},
+        {"offset": 2, "epoch": 0, "is_early": False},
     ]
     assert (await page.request("DELETE", path)).status == 200
     assert (await page.request("POST", "/api/topics", topic)).status == 200

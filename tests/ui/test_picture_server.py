@@ -93,16 +93,17 @@ async def test_a_group_with_members_comes_first_even_without_commits(
 
 
 async def test_a_group_stays_while_its_coordinator_does_not_answer(page, admin, monkeypatch):
-    async def drawn() -> list[str]:
+    async def drawn() -> list[tuple[str, bool]]:
         await page.request("DELETE", EXPERIMENT)  # After a change, the server asks again.
-        return [each["group_id"] for each in (await page.get("/api/picture/groups"))["groups"]]
+        groups = (await page.get("/api/picture/groups"))["groups"]
+        return [(each["group_id"], "is_old" in each) for each in groups]
 
     await admin.alter_group_offsets("steady", {TopicPartition("orders", 0): 0})
-    assert await drawn() == ["steady"]
+    assert await drawn() == [("steady", False)]
     with monkeypatch.context() as patch:
         patch.setattr(AdminClient, "list_groups", AsyncMock(return_value=[]))
         patch.setattr(picture, "find_group", AsyncMock(side_effect=KafkaTimeout("no answer")))
-        assert await drawn() == ["steady"]
+        assert await drawn() == [("steady", True)]
     await admin.delete_groups(["steady"])
     assert await drawn() == []
 

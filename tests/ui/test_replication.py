@@ -248,6 +248,15 @@ def test_a_record_of_another_producer_is_not_called_acknowledged(live):
     assert not [each for each in sentences(live.page) if "response" in each]
 
 
+def test_records_are_called_acknowledged_only_if_the_acks_of_each_are_known(live):
+    writes = [{"offset": offset, "epoch": 0, "is_early": False} for offset in (9, 10)]
+    later = {"ends": {"1": 11, "2": 4}, "flushed": 11, "watermark": 11}
+    for known in writes[:1], writes:
+        *_, last = live.page.evaluate(STEPS, [REPORT, later | {"writes": known}])["sentences"]
+        assert "consumers can read" in last
+        assert ("acknowledged" in last) == (known == writes)
+
+
 def test_a_follower_that_compares_its_last_batch_has_removed_nothing(live):
     restart_followers_during_writes(live, Random(0))
     settle(live)
@@ -280,9 +289,11 @@ def test_a_former_leader_has_not_fetched_its_own_records(live):
     assert found["sentences"][1:] == ["Node 1 confirms that it has record 9 on its disk."]
 
 
-def test_an_unclean_election_promises_nothing(live):
+@pytest.mark.parametrize("last_known_isr", [[1], [1, 2]])
+def test_an_unclean_election_promises_nothing(live, last_known_isr):
+    before = REPORT | {"isr": last_known_isr}
     elected = {"leader": 2, "epoch": 1, "epochs": [[0, 0], [1, 4]], "isr": [2], "ends": {"2": 4}}
-    found = live.page.evaluate(STEPS, [REPORT, elected | {"flushed": 4, "watermark": 4}])
+    found = live.page.evaluate(STEPS, [before, elected | {"flushed": 4, "watermark": 4}])
     assert found["sentences"] == [
         "Node 2 is the new leader.",
         "Node 1 had records 4 to 8, but the new leader does not.",

@@ -67,7 +67,7 @@ def test_the_start_of_an_id_finds_its_job_unless_it_is_likely_to_mean_something_
 def test_a_uuid_in_the_arguments_is_found_by_its_start_but_no_number_is(start):
     order = f"{start}-5b1c-4d6e-8f70-9a0b1c2d3e4f"
     job = record(Job.create("a", [order]).envelope)
-    for text in f"{order} ", order[:6], order[:7], order[:11].upper():
+    for text in f"{order} ", order[:6], order[:7], order[:11].upper(), UUID(order).hex:
         assert find(job, text=text), text
     assert not find(record(Job.create("a", [12345678]).envelope), text="123456")
 
