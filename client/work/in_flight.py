@@ -4,8 +4,11 @@
       ^                │
       └── due ── backing off  <──retry
 
-At most `slots` records run at the same time. A subclass admits the records, and knows what it means
-that one is done: partitions/ledger for partitions, shares/in_flight for a share group.
+At most `slots` records run at the same time. With a pool of threads, `ahead` more are taken: they
+wait in the pool's queue, so that no thread waits for the event loop between two calls.
+
+A subclass admits the records, and knows what it means that one is done: partitions/ledger for
+partitions, shares/in_flight for a share group.
 """
 
 from abc import ABC, abstractmethod
@@ -109,8 +112,10 @@ class InFlight(ABC, Generic[W]):
         """
         self.slots = slots
         self.max_in_flight = max_in_flight
+        self.ahead = 0
+        """How many records may wait in a pool of threads while all slots are in use."""
         self.running: set[W] = set()
-        """The records that count against the concurrency limit, `slots`."""
+        """The records that have a slot, or wait for one in the pool."""
         self.in_flight: int = 0
         """The number of records that are not done, including those that the worker has lost."""
         self._ready: deque[W] = deque()
@@ -143,13 +148,18 @@ class InFlight(ABC, Generic[W]):
 
         Returns None if no record is ready, or the concurrency limit is reached.
         """
-        if not self._ready or len(self.running) >= self.slots:
+        if not self._ready:
+            return None
+        if len(self.running) >= self.slots and not self._may_wait_in_pool(self._ready[0]):
             return None
         work = self._ready.popleft()
         work.is_running, work.is_overdue = True, False
         work.began_s = NOT_CALLED
         self.running.add(work)
         return work
+
+    def _may_wait_in_pool(self, work: W) -> bool:
+        return len(self.running) < self.slots + self.ahead
 
     def prefer(self, is_wanted: Callable[[W], bool]) -> bool:
         """Move the first ready record that `is_wanted` to the front; False if there is none."""

@@ -8,6 +8,8 @@ to be long, those behind them must not wait beside an idle worker:
     in its first delivery                      by a release, which uses that delivery
     in a later one                             as a copy, which uses none but loses its place
 
+With a pool of threads, the new jobs wait in its queue, and the same rules apply to them.
+
 A job that crashes its worker costs every job in that process a delivery. So a job in the second
 half of its deliveries is a *suspect*: it may be the cause, and has to run alone (see quarantine).
 Its worker waits for the running jobs to end. But it gives the suspect back to the queue if one of
@@ -73,6 +75,15 @@ class JobsInFlight(SharesInFlight):
         """Whether a job that may be crashing workers runs alone, or waits to do so."""
         return bool(self._suspects)
 
+    @property
+    def has_jobs_in_pool(self) -> bool:
+        """Whether jobs wait in the pool of threads, because all slots are in use."""
+        return len(self.running) > self.slots
+
+    def has_surplus_in_pool(self, now_s: float) -> bool:
+        """Return whether a job in the pool of threads has not started after HOLD_S."""
+        return self.has_jobs_in_pool and any(_is_surplus(work, now_s) for work in self.running)
+
     def wanted_with_ahead(self, now_s: float) -> int:
         """Return how many jobs to fetch now: enough for the free slots, plus some in advance.
 
@@ -134,7 +145,7 @@ class JobsInFlight(SharesInFlight):
         return self._take_out(
             work
             for work in self._ready
-            if not work.was_called and (work.admitted_s <= now_s - HOLD_S or work in self._suspects)
+            if _is_surplus(work, now_s) or (not work.was_called and work in self._suspects)
         )
 
     def take_waiting(self, but: ShareWork | None = None) -> list[ShareWork]:
@@ -181,6 +192,11 @@ class JobsInFlight(SharesInFlight):
         """Whether a job can be released once without being suspected of crashing workers."""
         return self.first_suspect_delivery > 2
 
+    def _may_wait_in_pool(self, work: ShareWork) -> bool:
+        # A redelivered job may have to run alone, and `take` would make a retry look like a new
+        # job, which is given back without its count of attempts.
+        return work.deliveries == 1 and not work.was_called and super()._may_wait_in_pool(work)
+
     def _note_recent(self, work: ShareWork) -> None:
         if work.deliveries == 1:
             self._recent.append((work.began_s, len(work.delivery.value or b"")))
@@ -192,3 +208,7 @@ class JobsInFlight(SharesInFlight):
     def _forget(self, work: ShareWork) -> None:
         self._kept.discard(work)
         super()._forget(work)
+
+
+def _is_surplus(work: Work, now_s: float) -> bool:
+    return not work.was_called and work.admitted_s <= now_s - HOLD_S

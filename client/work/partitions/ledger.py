@@ -385,7 +385,7 @@ class WorkLedger(InFlight[OffsetWork]):
         Records that wait for a retry do not count towards a share, up to half of `max_in_flight`.
         """
         equal_share = self.max_in_flight // max(len(assigned), 1)
-        self.share = max(equal_share, min(self.slots, self.max_in_flight))
+        self.share = max(equal_share, min(self.slots + self.ahead, self.max_in_flight))
         self.portion = max(self.share // 4, 1)
         if self.room < self.portion:
             return dict.fromkeys(assigned, 0)

@@ -48,7 +48,7 @@ from ..dispatcher import (
 from ..failure_report import report_of
 from ..real_time import monotonic_s
 from ..retries import RetryPolicy
-from ..runners import Inline, ahead_of, slots_of
+from ..runners import Inline, has_pool, slots_of
 from ..stalls import StallLog
 from .commits import WorkCommits
 from .finished import decode
@@ -72,12 +72,14 @@ class PartitionSource:
             raise ValueError(f'give isolation_level="{settings.isolation_level}" to the Consumer')
         concurrency, is_ordered = settings.concurrency, settings.order_by_key is not False
         self._ledger = ledger = WorkLedger(
-            slots_of(concurrency) + ahead_of(concurrency),
+            slots_of(concurrency),
             settings.max_in_flight,
             by_partition=is_ordered and isinstance(concurrency, Inline),
             is_ordered=is_ordered,
             skips_finished=not settings.exactly_once,
         )
+        # Not more, because a retry that becomes due waits behind them, however slow they are.
+        ledger.ahead = ledger.slots if has_pool(concurrency) else 0
         self.feed = consumer._feed  # pyright: ignore[reportPrivateUsage]
         if (letters := settings.dead_letter_topic) is not None:
             self.feed.own_topics |= {letters, letters + LOG_SUFFIX}

@@ -108,3 +108,34 @@ def test_no_suspect_holds_up_its_worker_for_as_long_as_another_job_runs(queue):
     assert not queue.has_waited_enough(job(0, deliveries=8), NOW_S + DRAIN_S - 1)
     assert queue.has_waited_enough(job(0, deliveries=8), NOW_S + DRAIN_S)
     assert queue.has_waited_enough(job(0, deliveries=9), NOW_S + DRAIN_S)
+
+
+def take_all(queue: JobsInFlight) -> list[int]:
+    return [work.record.offset for work in iter(queue.take, None)]
+
+
+def test_a_limited_number_of_jobs_wait_in_the_pool(queue):
+    queue.ahead = 3
+    queue.admit(map(job, range(9)))
+    assert take_all(queue) == [0, 1, 2, 3, 4]
+    assert queue.wanted_with_ahead(NOW_S) == 0
+
+
+@pytest.mark.parametrize("kind", ["redelivered", "retry"])
+def test_only_new_jobs_wait_in_the_pool(queue, kind):
+    queue.ahead, last = 3, job(3, deliveries=2 if kind == "redelivered" else 1)
+    if kind == "retry":
+        last.began_s = NOW_S
+    queue.admit([job(0), job(1), job(2), last])
+    assert take_all(queue) == [0, 1, 2]
+
+
+def test_the_pool_has_a_surplus_once_a_job_has_waited_there_too_long(queue):
+    queue.ahead, jobs = 3, [job(0), job(1), job(2)]
+    queue.admit(jobs[:2])
+    take_all(queue)
+    assert not queue.has_surplus_in_pool(NOW_S + HOLD_S)  # Each has a thread.
+    queue.admit(jobs[2:])
+    take_all(queue)
+    assert not queue.has_surplus_in_pool(NOW_S + HOLD_S / 2)
+    assert queue.has_surplus_in_pool(NOW_S + HOLD_S)
