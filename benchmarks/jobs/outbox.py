@@ -135,16 +135,16 @@ def fill(pipe: Connection, place: Place, count: int) -> None:
             connection.exec_driver_sql("ANALYZE")  # Autovacuum would do so within a minute.
 
 
-def commit_evenly(pipe: Connection, place: Place, count: int, per_second: int) -> None:
+def commit_with_pauses(pipe: Connection, place: Place, pauses_s: list[float]) -> None:
     """Send the time before each commit. After the first job, wait for a message."""
     library, times_s = LIBRARIES[place.library](place, _nothing), list[float]()
-    for number in range(count):
+    for number, pause_s in enumerate([0, *pauses_s]):
+        time.sleep(pause_s)
         with library.engine.begin() as connection:
             library.add(connection, number)
             times_s.append(time.perf_counter())
         if not number:
             pipe.recv()
-        time.sleep(1 / per_second)
     pipe.send(times_s)
     pipe.recv()
 

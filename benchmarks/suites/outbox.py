@@ -16,7 +16,9 @@ from ..process import call, child, memory_bytes
 from ..suite import Case, Effort, Rounds, Suite, percentiles
 from ..targets import FSYNC, Target, installed
 
-JOBS_PER_SECOND: Final = 50
+STEADY_PAUSES_S: Final = [0.02] * 250
+QUIET_PAUSES_S: Final = [10.1, 10.3, 10.5, 10.7, 10.9]
+"""By then the relay sweeps once a second. The pauses end at different points of that second."""
 DRAIN_LIMIT_S: Final = 20.0
 
 
@@ -34,18 +36,24 @@ def _new_database(cluster: Cluster, kind: str, backlog: int) -> Generator[Place]
         yield place
 
 
-def _latency(kind: str, cluster: Cluster, effort: Effort) -> Rounds:
+def _latency(kind: str, pauses_s: list[float], cluster: Cluster, effort: Effort) -> Rounds:
     """Commit one job or event at a time for a worker that is idle."""
-    python, count = cluster.target.python, 1 + effort.count(5 * JOBS_PER_SECOND)
+    pauses_s = pauses_s[: effort.count(len(pauses_s))]
+    python, count = cluster.target.python, 1 + len(pauses_s)
     while True:
         with (
             _new_database(cluster, kind, 0) as place,
             child(python, outbox.note_starts, place, count) as worker,
-            child(python, outbox.commit_evenly, place, count, JOBS_PER_SECOND) as sender,
+            child(python, outbox.commit_with_pauses, place, pauses_s) as sender,
         ):
             sender.pipe.send(worker.receive())
             commits_s, starts_s = sender.receive(), worker.receive()
         yield percentiles([(starts_s[n] - commits_s[n]) * 1000 for n in range(1, count)], "ms")
+
+
+def _lone_event(cluster: Cluster, effort: Effort) -> Rounds:
+    """Commit each event after a quiet time; only one round."""
+    yield {"p50, ms": next(_latency("events", QUIET_PAUSES_S, cluster, effort))["p50, ms"]}
 
 
 def _backlog(kind: str, rows: int, cluster: Cluster, effort: Effort) -> Rounds:
@@ -71,12 +79,15 @@ SUITE: Final = Suite(
         PEER,
     ],
     [
-        Case("from commit to start", partial(_latency, "jobs"), warm_up_s=None),
+        Case("from commit to start", partial(_latency, "jobs", STEADY_PAUSES_S), warm_up_s=None),
         *(
             Case(f"{rows:,} rows wait (one round)", partial(_backlog, "jobs", rows), warm_up_s=None)
             for rows in (10_000, 100_000)
         ),
-        _of_events("an event, from commit to consumer", partial(_latency, "events")),
+        _of_events(
+            "an event, from commit to consumer", partial(_latency, "events", STEADY_PAUSES_S)
+        ),
+        _of_events("the same after 10 s without one (one round)", _lone_event),
         *(
             _of_events(f"{rows:,} events wait (one round)", partial(_backlog, "events", rows))
             for rows in (10_000, 100_000)

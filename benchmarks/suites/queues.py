@@ -225,17 +225,19 @@ SUITE: Final = Suite(
     "queues",
     [replace(FSYNC, name="minikafka"), CONSUMER_GROUP, *ON_REDIS],
     [
-        _sending("one `enqueue` after the other", ONE_BY_ONE),
-        _sending(f"`enqueue` in {SENDING_THREADS} threads", IN_THREADS, TASKIQ),
-        _sending(f"{CALLERS} concurrent `aenqueue`", CONCURRENT, CELERY, DRAMATIQ),
-        _sending(f"`enqueue_many`, lists of {LIST_LENGTH}", IN_LISTS, *ON_REDIS),
         Case(
-            "one worker, async tasks",
+            f"one worker, `def` tasks in {THREADS} threads", partial(_work, False), warm_up_s=None
+        ),
+        Case(
+            "one worker, `async def` tasks",
             partial(_work, True),
             warm_up_s=None,
             without=[CONSUMER_GROUP, CELERY],
         ),
-        Case(f"one worker, {THREADS} threads", partial(_work, False), warm_up_s=None),
+        _sending("one `enqueue` after the other", ONE_BY_ONE),
+        _sending(f"`enqueue` in {SENDING_THREADS} threads", IN_THREADS, TASKIQ),
+        _sending(f"{CALLERS} concurrent `aenqueue`", CONCURRENT, CELERY, DRAMATIQ),
+        _sending(f"`enqueue_many`, lists of {LIST_LENGTH}", IN_LISTS, *ON_REDIS),
         Case(
             f"from enqueue to start, {JOBS_PER_SECOND} jobs/s (one round)", _latency, warm_up_s=None
         ),
