@@ -157,7 +157,7 @@ def _may_pause(request: ProduceRequest, context: Context) -> bool:
         if request.transactional_id is not None:
             for data in topic.partition_data:
                 partition = find_replica(found, data.index, context.replicas)
-                if isinstance(partition, Unserved) or not partition.is_leader:
+                if isinstance(partition, Unserved) or not partition.role.is_serving:
                     return False
     return True
 

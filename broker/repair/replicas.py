@@ -385,7 +385,7 @@ class ReplicaRepairs:
 
     def _let_lead(self, partition: Partition) -> None:
         if not partition.is_removed:
-            partition.let_lead()
+            partition.let_lead(is_suspended=self._replicas.lease.is_suspended)
             self._replicas.changed_role(partition)
 
     def _find_image(self, name: TopicPartition) -> PartitionImage | None:

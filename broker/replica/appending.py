@@ -46,7 +46,7 @@ def append(
     serves several batches. The offset and the leader epoch are written into `batch`, which must
     stay unchanged until then. `now_ms` is wall clock time.
     """
-    if not partition.is_alone:
+    if not partition.role.is_serving or partition.role.in_sync is not None:
         error = _refuse_append(partition, acks)
         if error:
             return AppendResult(error)
@@ -152,7 +152,7 @@ def append_marker(
 
 
 def _refuse_append(partition: Partition, acks: int) -> ErrorCode:
-    if not partition.is_leader:
+    if not partition.role.is_serving:
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     # With too few replicas in sync, the batch could not be acknowledged. Refusing it before the
     # write tells the producer for certain that it is not stored (chapter 8).

@@ -138,7 +138,7 @@ class Compactor:
         """
         if len(partition.isr) == len(partition.replicas):
             return NO_HOLD
-        in_sync, now_ms = partition.in_sync, self._replicas.now_ms()
+        in_sync, now_ms = partition.role.in_sync, self._replicas.now_ms()
         return Hold(self._replica_wait_ms, in_sync.slowest_offset(now_ms) if in_sync else None)
 
     async def _run_steps(self, steps: CompactionSteps, partition: Partition) -> None:

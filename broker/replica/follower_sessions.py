@@ -64,10 +64,10 @@ class FollowedPartition:
         reached the end of the log. `moved` brings the partition back.
         """
         partition, replica_id = self.partition, self._session.owner[0]
-        if partition is None or partition.in_sync is None or replica_id not in partition.isr:
+        if partition is None or partition.role.in_sync is None or replica_id not in partition.isr:
             return
         if self.asked.fetch_offset == self.known_offsets[0] == partition.log.written_offset:
-            self._settled = partition.in_sync.followers[replica_id]
+            self._settled = partition.role.in_sync.followers[replica_id]
             del self._session.moved[self]
 
     def moved(self) -> "FollowerSession":

@@ -49,8 +49,8 @@ def follower_fetched(
     found no problem. The high watermark and the ISR may change: see
     `Partition.advance_high_watermark` and `Partition.isr_proposal`.
     """
-    in_sync, end_offset = partition.in_sync, partition.log.written_offset
-    if in_sync is None or not partition.is_leader:
+    in_sync, end_offset = partition.role.in_sync, partition.log.written_offset
+    if in_sync is None or not partition.role.is_serving:
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     error = in_sync.fetched(replica_id, broker_epoch, fetch_offset, end_offset, now_ms)
     if not error:
@@ -72,7 +72,7 @@ def read_for(
     A follower outside the ISR could mistake lost batches for a gap from compaction. And one that
     asks for the same offset again may have rejected the batches as damaged.
     """
-    log, in_sync = partition.log, partition.in_sync
+    log, in_sync = partition.log, partition.role.in_sync
     follower = in_sync.followers.get(replica_id) if in_sync else None
     if in_sync is None or follower is None:
         return None
@@ -92,7 +92,8 @@ def purged_offset_for(partition: Partition, replica_id: int, *, is_empty: bool) 
     `is_empty` says that the follower's log is empty now. Removals up to that moment do not count
     for it, because it will never get the records that those tombstones and markers applied to.
     """
-    follower = partition.in_sync.followers.get(replica_id) if partition.in_sync else None
+    in_sync = partition.role.in_sync
+    follower = in_sync.followers.get(replica_id) if in_sync else None
     if follower is None:
         return partition.purged_offset
     if is_empty:
@@ -102,10 +103,10 @@ def purged_offset_for(partition: Partition, replica_id: int, *, is_empty: bool) 
 
 def shrink_isr(partition: Partition, now_ms: int) -> None:
     """Propose an ISR without the followers that have fallen behind (`Partition.isr_proposal`)."""
-    if partition.in_sync is not None and partition.is_leader:
-        partition.in_sync.propose_shrink(partition.log.written_offset, now_ms)
+    if (in_sync := partition.role.in_sync) is not None and partition.is_leader:
+        in_sync.propose_shrink(partition.log.written_offset, now_ms)
 
 
 def isr_answered(partition: Partition, proposal: IsrProposal, error: ErrorCode) -> bool:
     """Apply the controller's response to a proposed ISR; True if it must be sent again."""
-    return partition.in_sync is not None and partition.in_sync.answered(proposal, error)
+    return (in_sync := partition.role.in_sync) is not None and in_sync.answered(proposal, error)

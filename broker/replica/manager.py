@@ -270,7 +270,7 @@ class ReplicaManager:
 
     def _write_staged(self, partition: Partition) -> bool:
         """Write a partition's batches; False if it is removed or its disk has become unreliable."""
-        if partition.is_removed:
+        if partition.role.is_removed:
             return False
         try:
             partition.write()
@@ -463,7 +463,7 @@ class ReplicaManager:
         watermark for a follower that was about to join the ISR and has stopped.
         """
         for partition in list(self.partitions.values()):
-            in_sync, end_offset = partition.in_sync, partition.log.written_offset
+            in_sync, end_offset = partition.role.in_sync, partition.log.written_offset
             if in_sync is None:
                 continue
             if partition.high_watermark < end_offset or not in_sync.have_all_reached(end_offset):
@@ -476,7 +476,7 @@ class ReplicaManager:
 
     def _log_slow_followers(self, partition: Partition) -> None:
         """Log each follower that the proposed ISR leaves out, and how far behind it is."""
-        in_sync, proposal = partition.in_sync, partition.isr_proposal
+        in_sync, proposal = partition.role.in_sync, partition.isr_proposal
         if in_sync is None or proposal is None:
             return
         for broker_id in set(in_sync.isr) - set(proposal.isr):
@@ -553,7 +553,7 @@ class ReplicaManager:
         points = [(partition, partition.log.begin_flush()) for partition in partitions]
         await self._flush_files(points)
         for partition, point in points:
-            if not partition.is_removed:
+            if not partition.role.is_removed:
                 partition.log.flushed(point)
                 self._advance(partition)
 

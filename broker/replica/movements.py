@@ -153,7 +153,7 @@ class PartitionWatch:
 
     def _offsets(self) -> Offsets:
         partition, log = self._partition, self._partition.log
-        followers = partition.in_sync.followers if partition.in_sync is not None else {}
+        followers = in_sync.followers if (in_sync := partition.role.in_sync) is not None else {}
         return Offsets(
             log.log_end_offset,
             log.written_offset,

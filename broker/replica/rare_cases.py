@@ -122,6 +122,12 @@ class StartCheck:
         check of the log start still waits for them. It stops waiting only for replicas that an
         operator removes later."""
 
+    def note_leaving(self, removing: tuple[int, ...], *, is_suspended: bool) -> None:
+        """Note the replicas that a reassignment is removing, at each change of the partition."""
+        if self.claimed_start is not None:
+            known = removing if is_suspended or not self.may_lead else self.leaving_earlier
+            self.leaving_earlier = tuple(each for each in known if each in removing)
+
 
 class Trouble:
     """A replica's storage problems, a full disk or damage, for which another one should lead.

@@ -82,7 +82,7 @@ def test_a_follower_that_has_missed_leaving_the_elr_keeps_no_diverging_batch(cau
         for _ in range(8):
             await nodes.producer.send_and_wait("orders", b"newer", key=b"10")
         await nodes.until(lambda: nodes.replica(leader).cleaned_offset > 11)
-        assert not nodes.replica(follower).is_suspended
+        assert not parts_of(machine.node).replicas.lease.is_suspended
         heal(nodes, follower, leader)
         await nodes.checks(2)
         assert nodes.replica(follower).elections.elr == (follower,)

@@ -162,7 +162,7 @@ def test_a_follower_that_is_only_proposed_for_the_isr_must_fetch_too():
         await world.until(lambda: len(partition.isr) == 2)
         replicas_of(leader).on_isr_proposal = lambda *_: None
         late.resume()
-        await world.until(lambda: len(partition.in_sync.maximal_isr) == 3)
+        await world.until(lambda: len(partition.role.in_sync.maximal_isr) == 3)
         late.pause()
         await lose_the_controller(world)
         assert await produce(leader, acks=1) is REFUSED
@@ -221,7 +221,7 @@ def test_the_simulator_notices_a_leader_that_never_stops(monkeypatch):
         await create(world, leader, *others)
         cut(world, [leader], others)
         await world.until(lambda: replicas_of(others[0]).find("orders", 0).is_leader)
-        replicas_of(leader).find("orders", 0).in_sync.followers.clear()
+        replicas_of(leader).find("orders", 0).role.in_sync.followers.clear()
         assert await produce(leader, acks=-1) is ErrorCode.NONE
         async with AdminClient(bootstrap_servers=f"{others[-1].host}:{CLIENT_PORT}") as admin:
             await admin.delete_topics(["orders"])

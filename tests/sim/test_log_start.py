@@ -45,7 +45,7 @@ def test_a_leader_without_a_lease_deletes_nothing():
         await nodes.fill([1, 2, 3])
         for each in (2, 3):
             nodes.machine(each).pause()
-        await nodes.until(lambda: nodes.replica(1).is_suspended)
+        await nodes.until(lambda: not nodes.replica(1).is_leader)
         assert nodes.replica(1).is_led_here
         expire_everything(nodes, 1)
         await nodes.checks()

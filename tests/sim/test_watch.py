@@ -52,7 +52,7 @@ class Node:
             is_leader=node_id == 1,
             leader_epoch=0,
             compacted_offset=0,
-            in_sync=None,
+            role=SimpleNamespace(in_sync=None),
             config=SimpleNamespace(min_insync_replicas=2),
         )
         self.image = SimpleNamespace(isr=isr, elr=(), leader=1, leader_epoch=0)
@@ -232,7 +232,7 @@ def test_two_different_committed_metadata_records(cluster):
 @pytest.mark.parametrize(("min_isr", "expected"), [(2, ["superset"]), (3, [])])
 def test_a_high_watermark_without_all_replicas_that_may_be_elected(cluster, min_isr, expected):
     leader = cluster.nodes[0].partition
-    leader.in_sync = SimpleNamespace(
+    leader.role.in_sync = SimpleNamespace(
         isr=(1, 2), maximal_isr=(1, 2), effective_min_isr=lambda configured: min_isr
     )
     leader.high_watermark = 3

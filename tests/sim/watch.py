@@ -303,7 +303,7 @@ class Watch:
 
     def _check_maximal_isr(self, where: str, name: Name, replica: Replica) -> None:
         """Check that the high watermark depends on all replicas that may be elected."""
-        in_sync, image = getattr(replica.partition, "in_sync", None), self._image(name)
+        in_sync, image = replica.partition and replica.partition.role.in_sync, self._image(name)
         if in_sync is None or image is None or image.leader_epoch != replica.epoch:
             return
         least = in_sync.effective_min_isr(replica.partition.config.min_insync_replicas)

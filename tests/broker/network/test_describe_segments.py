@@ -163,7 +163,7 @@ async def test_a_topic_deleted_during_the_request_returns_an_error(
     partition, context = node.partition("orders"), parts_of(node.node).control._context
     describing = asyncio.ensure_future(describe_segments(DescribeSegments("orders", 0), context))
     await asyncio.sleep(0)
-    partition.is_removed = True
+    partition.leave()
     answer = await describing
     assert isinstance(answer, Refused)
     assert answer.error == "UNKNOWN_TOPIC_OR_PARTITION"

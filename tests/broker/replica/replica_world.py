@@ -123,6 +123,7 @@ class Broker:
     applied: int = 0
     epoch: int = -1
     is_running: bool = True
+    is_suspended: bool = True
     partition: Partition | None = None
     waiting: list[tuple[AppendResult, bytes]] = field(default_factory=list)
 
@@ -158,8 +159,12 @@ class Broker:
             self.epoch = record.epoch
         broker = self.image.brokers.get(self.id)
         if broker is not None and self.partition is not None:
-            is_fenced = broker.state is BrokerState.FENCED or broker.epoch != self.epoch
-            self.partition.suspend(is_fenced)
+            self.suspend(broker.state is BrokerState.FENCED or broker.epoch != self.epoch)
+
+    def suspend(self, is_suspended: bool) -> None:
+        """Lose the lease, or get it again."""
+        self.is_suspended = is_suspended
+        self.partition.suspend(is_suspended)
 
     def take_role(self) -> None:
         """Lead or follow according to this broker's metadata."""
@@ -167,10 +172,11 @@ class Broker:
         if self.partition is None:
             identity = PartitionIdentity("orders", TOPIC_ID, 0)
             self.partition = self.store.open(identity, self.config)
-            self.partition.suspend(True)  # It is not registered yet.
+            self.is_suspended = True  # It is not registered yet.
             self.replicas.add(self.partition)
         if image.leader == self.id:
-            self.partition.lead(image, self.image.brokers, self.clock.now_ms)
+            brokers, now_ms = self.image.brokers, self.clock.now_ms
+            self.partition.lead(image, brokers, now_ms, is_suspended=self.is_suspended)
         else:
             self.partition.follow(image)
         self.flush()
@@ -360,8 +366,9 @@ class World:
         if question.asked.partition is not broker.partition or not question.asked.is_current:
             return False
         asked, files, now_ms = question.asked, broker.replicas.files, self.wall.now_ms()
+        has_lease = not broker.is_suspended
         apply_response(
-            asked.partition, answer, files, now_ms, question.follower_id, asked.to_verify
+            asked.partition, answer, files, now_ms, broker.id, asked.to_verify, has_lease
         )
         broker.flush()
         return True
@@ -470,10 +477,10 @@ class World:
             self._check_acked(broker_id)
         for broker in self.brokers.values():
             partition = broker.partition
-            if partition is None or not broker.is_running or partition.in_sync is None:
+            if partition is None or not broker.is_running or partition.role.in_sync is None:
                 continue
             if partition.leader_epoch == now.leader_epoch and len(partition.isr) >= min_isr:
-                known = partition.in_sync.maximal_isr
+                known = partition.role.in_sync.maximal_isr
                 assert known >= {*now.isr, *now.elr}, f"I3: {known} lacks some of {now}"
         self._check_logs_agree()
 

@@ -209,7 +209,6 @@ def test_a_copy_does_not_continue_from_a_leader_that_has_compacted_further(
 def test_a_follower_whose_compaction_relied_on_lost_records_copies_again(world: Compacted) -> None:
     world.purge(2, after_ms=0)
     image = replace(world.now, leader=3, leader_epoch=1, isr=(3,), unclean_epoch=1)
-    world.partition(3).suspend(False)
     world.partition(3).lead(image, world.brokers[3].image.brokers, world.clock.now_ms)
     world.partition(2).follow(image)
     world.fetch(2, rounds=6)

@@ -230,7 +230,7 @@ async def test_a_new_follower_does_not_wait_for_the_pending_response(tmp_path: P
         leader = follower.leader
         await leader.produce("orders", batch_of(b"a"), index=1)
         first = follower.follow(0, lead_with_follower(leader, 0))
-        in_sync = leader.partition("orders", 0).in_sync
+        in_sync = leader.partition("orders", 0).role.in_sync
         assert in_sync is not None
         await until(lambda: in_sync.followers[FOLLOWER].log_end_offset == 0)
         before_s = follower.loop.time()
@@ -375,7 +375,7 @@ async def test_fetching_resumes_when_the_leader_returns(tmp_path: Path) -> None:
     async with following(tmp_path) as follower:
         leader = follower.leader
         partition = follower.follow(0, lead_with_follower(leader))
-        in_sync = leader.partition("orders", 0).in_sync
+        in_sync = leader.partition("orders", 0).role.in_sync
         assert in_sync is not None
         await until(lambda: in_sync.followers[FOLLOWER].log_end_offset == 0)
         connection = follower.fetcher._leaders[1]._connection

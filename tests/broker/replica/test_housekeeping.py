@@ -283,7 +283,7 @@ async def test_a_deleted_topic_is_skipped(tmp_path: Path) -> None:
         await fill(node, [NOW_MS] * 3, retention_ms="1000")
         partition = node.partition("orders")
         clock.advance(5000)
-        partition.is_removed = True
+        partition.leave()
         await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [0, 2]
 

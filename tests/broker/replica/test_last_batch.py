@@ -93,16 +93,15 @@ def test_a_last_batch_that_the_leader_has_compacted_stays_only_in_an_eligible_re
     world.fetch(2, 3, rounds=2)
     restart(world, 2)
     elect(world, 1, epoch=0, elr=(2,) if is_eligible else ())
-    world.partition(2).suspend(is_suspended=False)
+    world.brokers[2].suspend(is_suspended=False)
     fetch_compacted(world, 2, **compacted)
     assert world.ask(2).partition.fetch_offset == (3 if is_eligible else 0)
     world.fetch(2)
     assert world.values(2) == {0: b"a", 1: b"b", 2: b"c"}
 
 
-@pytest.mark.parametrize("is_suspended", [True, False], ids=["suspended", "extended"])
 def test_a_follower_without_a_lease_pauses_before_it_asks_for_a_compacted_batch_again(
-    world: World, is_suspended: bool
+    world: World,
 ) -> None:
     """The leader answers such a fetch at once, so both nodes would be busy without the pause."""
     world.produce(1, b"b", b"c")
@@ -110,7 +109,6 @@ def test_a_follower_without_a_lease_pauses_before_it_asks_for_a_compacted_batch_
     restart(world, 2)
     elect(world, 1, epoch=0)
     follower, files = world.partition(2), world.brokers[2].replicas.files
-    follower.suspend(is_suspended)
     question = world.ask(2)
     answer = world.answer(question)
     answer.records = _HEADER.pack(*read_header(answer.records)._replace(record_count=1))
@@ -124,7 +122,7 @@ def test_an_eligible_replica_keeps_a_last_batch_that_only_it_has_compacted(world
     world.fetch(2, 3, rounds=2)
     restart(world, 2)
     elect(world, 1, epoch=0, elr=(2,))
-    world.partition(2).suspend(is_suspended=False)
+    world.brokers[2].suspend(is_suspended=False)
     elections = world.partition(2).elections
     elections.unverified_batch = elections.unverified_batch._replace(record_count=1)
     world.fetch(2)
@@ -148,7 +146,6 @@ def test_a_follower_behind_the_high_watermark_replaces_a_compacted_batch_unless_
     world.partition(2).high_watermark = high_watermark
     fetch_compacted(world, 2, record_count=1)
     if has_led:
-        world.partition(2).suspend(False)
         elect(world, 2, epoch=1)
         elect(world, 3, epoch=2)
         world.fetch(2)  # This removes its epoch without records.

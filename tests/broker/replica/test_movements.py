@@ -73,8 +73,8 @@ def test_each_step_of_a_record_is_a_movement(tmp_path: Path) -> None:
         await manager.flush(partition)
         loop.advance(1)
         await asyncio.sleep(0.01)
-        assert partition.in_sync is not None
-        partition.in_sync.followers[2].log_end_offset = 1
+        assert partition.role.in_sync is not None
+        partition.role.in_sync.followers[2].log_end_offset = 1
         manager._advance(partition)
         moved = watched.read(start.next_sequence)
         assert [

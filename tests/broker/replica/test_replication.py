@@ -266,7 +266,7 @@ def test_a_fetch_of_an_earlier_registration_does_not_move_the_high_watermark(wor
     world.restart(3, wiped=True)
     world.settled(1)
     assert world.answer(again).error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER
-    in_sync = world.partition(1).in_sync
+    in_sync = world.partition(1).role.in_sync
     assert in_sync is not None
     assert in_sync.followers[3].log_end_offset == 1
 
@@ -331,8 +331,7 @@ def test_a_starting_node_with_old_metadata_starts_no_epoch(world: World) -> None
     replicate(world, b"a")
     led = replace(world.now, leader_epoch=5)
     partition = world.partition(2)
-    partition.suspend(True)
-    partition.lead(led, {}, 0)
+    partition.lead(led, {}, 0, is_suspended=True)
     assert partition.epochs.entries == [(0, 0)]
     partition.suspend(False)
     assert partition.epochs.entries == [(0, 0), (5, 1)]
@@ -342,8 +341,7 @@ def test_a_sole_leader_advances_the_high_watermark_when_it_may_serve_again(world
     partition = world.partition(1)
     alone = replace(world.now, replicas=(1,), isr=(1,), leader_epoch=5)
     world.produce(1, b"a")
-    partition.suspend(True)
-    partition.lead(alone, {}, 0)
+    partition.lead(alone, {}, 0, is_suspended=True)
     assert partition.high_watermark == 0
     partition.suspend(False)
     assert partition.high_watermark == 1
