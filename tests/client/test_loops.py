@@ -416,6 +416,18 @@ def test_a_seek_back_drops_the_postponed_commit(orders, new):
     assert orders.committed() == {}
 
 
+@pytest.mark.parametrize("offset", [0, 5])
+def test_a_later_commit_replaces_the_postponed_one(orders, new, offset):
+    orders.write(10, partitions=1)
+    with new(enable_auto_commit=False) as consumer:
+        try:
+            raise OSError(consumer.getone())
+        except OSError:
+            consumer.commit()
+        consumer.commit({TopicPartition(orders.name, 0): offset})
+    assert orders.committed().get(0, 0) == offset
+
+
 def test_an_exception_from_before_the_read_postpones_nothing(orders, new):
     orders.write(10, partitions=1)
     with new() as consumer:
