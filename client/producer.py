@@ -66,17 +66,11 @@ from .produce.accumulator import (
     record_bytes,
 )
 from .produce.buffers import PLAIN_TYPES, as_bytes, header_pairs, value_as_bytes
-from .produce.bulk import BulkAppender, Encoded, Span, room_for
+from .produce.bulk import BulkAppender, Encoded, Span, make_encoded, room_for
 from .produce.call_order import AT_ONCE, Lines, Place, Turn
 from .produce.delivery import Delivery
 from .produce.linger import DEFAULT_LINGER_MS
-from .produce.partitioner import (
-    FunctionPartitioner,
-    Partitioner,
-    PartitionerName,
-    PartitionFunction,
-    make_partitioner,
-)
+from .produce.partitioner import Partitioner, PartitionerName, PartitionFunction, make_partitioner
 from .produce.sender import Sender
 from .produce.transactional_sender import TransactionalSender
 from .produce.unseen_errors import is_failure
@@ -219,7 +213,6 @@ class Producer(Client["Running"], Generic[Key, Value]):
         self._partitioner = make_partitioner(partitioner, self._random)
         self._key_serializer = key_serializer
         self._value_serializer = value_serializer
-        self._serializes = key_serializer is not None or value_serializer is not None
         self._max_block_ms = max_block_ms
         self._wall_clock = wall_clock
         self._small_bytes = (max_request_bytes - RECORD_OVERHEAD_BYTES) // 5
@@ -384,32 +377,23 @@ class Producer(Client["Running"], Generic[Key, Value]):
             or not (partition is None or _has_partition(known, partition))
         ):
             return await self._send_in_line((topic, value, key, headers, partition, timestamp_ms))
-        # These are the steps of `_encode`, but they write straight into the batch.
-        raw_key: Any = key
-        raw_value: Any = value
-        if self._serializes:
-            raw_key, raw_value = self._serialize(raw_key, raw_value)
-        if type(raw_value) not in PLAIN_TYPES or type(raw_key) not in PLAIN_TYPES:
-            raw_key, raw_value = _as_bytes(topic, raw_key, raw_value)
-        if timestamp_ms is None:
-            timestamp_ms = int(self._wall_clock() * 1000)
-        else:
-            _check_timestamp(topic, timestamp_ms)
+        raw_key, raw_value, partition, timestamp_ms = self._prepare(
+            known, value, key, partition, timestamp_ms
+        )
+        if partition is None:
+            count = len(known.partitions)
+            partition = self._partitioner.partition(topic, None, count, known.available)
+        # This writes straight into the batch. `_encode` and `append_all` take twice the CPU time.
         try:
-            if partition is None:
-                count = len(known.partitions)
-                partition = self._partitioner.partition(topic, raw_key, count, known.available)
             pairs = header_pairs(headers) if headers else ()
             result, batch = running.append(
                 topic, partition, timestamp_ms, raw_key, raw_value, pairs, running.now_ms
             )
         except _WRONG_TYPE as error:
-            if partition is None and isinstance(self._partitioner, FunctionPartitioner):
-                raise  # an error of the user's function
             raise _wrong_type(topic, raw_key, raw_value, error) from error
         if batch is None:
             content = self._content(topic, partition, raw_key, raw_value, pairs)
-            span = await self._append_one((timestamp_ms, content, topic, partition, None))
+            span = await self._append_one(Encoded(timestamp_ms, content, topic, partition))
             return span.delivery()
         delivery = Delivery(batch.delivery, batch.builder.record_count - 1)
         if result != ADDED:
@@ -450,7 +434,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
         deliveries: list[Any] = []
 
         def note(span: Span) -> None:
-            deliveries.extend(repeat(None, span.records[-1][4] + 1 - len(deliveries)))
+            deliveries.extend(repeat(None, span.records[-1].tag + 1 - len(deliveries)))
             for index, number in span.tags():
                 deliveries[number] = Delivery(span.batch, index)
 
@@ -646,13 +630,6 @@ class Producer(Client["Running"], Generic[Key, Value]):
         finally:
             sender.transaction.stop(ClientNotRunning("the producer was closed in a transaction"))
 
-    def _serialize(self, key: Any, value: Any) -> tuple[bytes | None, bytes | None]:
-        if self._key_serializer is not None and key is not None:
-            key = self._key_serializer(key)
-        if self._value_serializer is not None and value is not None:
-            value = self._value_serializer(value)
-        return key, value
-
     def _place_for(self, topic: str) -> Place:
         _check_topic(topic)
         return Place(self._require_accepting().lines, topic)
@@ -678,28 +655,40 @@ class Producer(Client["Running"], Generic[Key, Value]):
         return known
 
     def _prepare(
-        self, known: TopicInfo, value: Any, key: Any, partition: int | None
-    ) -> tuple[bytes | None, bytes | None, int | None]:
-        """Return key, value and partition; a sticky partition is chosen when it is needed."""
-        if self._serializes:
-            key, value = self._serialize(key, value)
+        self,
+        known: TopicInfo,
+        value: Any,
+        key: Any,
+        partition: int | None,
+        timestamp_ms: int | None,
+    ) -> tuple[bytes | None, bytes | None, int | None, int]:
+        """Return the key and value as bytes, the partition and the timestamp of a record.
+
+        The partition stays None if it is the sticky one, which is chosen when the record is added.
+        """
+        if self._key_serializer is not None and key is not None:
+            key = self._key_serializer(key)
+        if self._value_serializer is not None and value is not None:
+            value = self._value_serializer(value)
         if type(value) not in PLAIN_TYPES or type(key) not in PLAIN_TYPES:
             key, value = _as_bytes(known.name, key, value)
+        if timestamp_ms is None:
+            timestamp_ms = int(self._wall_clock() * 1000)
+        else:
+            _check_timestamp(known.name, timestamp_ms)
         if partition is None and (key is not None or not self._partitioner.is_sticky):
             count = len(known.partitions)
             partition = self._partitioner.partition(known.name, key, count, known.available)
-        return key, value, partition
+        return key, value, partition, timestamp_ms
 
     def _encode(self, known: TopicInfo, arguments: Arguments, tag: object) -> Encoded:
         """Check and encode a record, which cannot change afterwards. Any thread can call this."""
         topic, value, key, headers, partition, timestamp_ms = arguments
-        key, value, partition = self._prepare(known, value, key, partition)
-        if timestamp_ms is None:
-            timestamp_ms = int(self._wall_clock() * 1000)
-        if type(timestamp_ms) is not int or not 0 <= timestamp_ms <= MAX_TIMESTAMP_MS:
-            _check_timestamp(topic, timestamp_ms)
+        key, value, partition, timestamp_ms = self._prepare(
+            known, value, key, partition, timestamp_ms
+        )
         content = self._content(topic, partition, key, value, headers)
-        return timestamp_ms, content, topic, partition, tag
+        return make_encoded(Encoded, (timestamp_ms, content, topic, partition, tag))
 
     def _content(
         self,
@@ -732,11 +721,12 @@ class Producer(Client["Running"], Generic[Key, Value]):
         size_bytes = 0
         try:
             for number, record in enumerate(records):
-                known, partition = topics.get(record[0]), record[4]
+                topic, _, _, _, partition, _ = record
+                known = topics.get(topic)
                 if known is None or not (partition is None or _has_partition(known, partition)):
-                    known = await self._topic_for(record[0], partition)
+                    known = await self._topic_for(topic, partition)
                 chunk.append(encoded := self._encode(known, record, number))
-                size_bytes += len(encoded[1]) + PLACE_BYTES
+                size_bytes += len(encoded.content) + PLACE_BYTES
                 if size_bytes >= chunk_bytes:
                     full, chunk, size_bytes = chunk, [], 0
                     await self._append_all(full, on_span, turn)
@@ -814,7 +804,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
     ) -> Encoded:
         """Like `_encode`, for a delay topic; `times_ms` is the result of `_due_time`."""
         (topic, value, key, headers, partition, _), (due_ms, now_ms) = arguments, times_ms
-        key, value, partition = self._prepare(known, value, key, partition)
+        key, value, partition, _ = self._prepare(known, value, key, partition, now_ms)
         key, value = _as_bytes(topic, key, value)
         if partition is None:
             count = len(known.partitions)
@@ -828,7 +818,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
         except _WRONG_TYPE as error:
             raise _wrong_type(topic, key, value, error) from error
         content = self._content(waits_in.name, step, key, value, pairs)
-        return now_ms, content, waits_in.name, step, tag
+        return Encoded(now_ms, content, waits_in.name, step, tag)
 
 
 async def send_records(producer: Producer, records: Iterable[Arguments], on_span: OnSpan) -> None:

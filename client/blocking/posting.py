@@ -64,7 +64,7 @@ class Mailbox:
 
     def post(self, record: Encoded) -> bool:
         """Leave a record for the loop; return False if the caller has to wait for room instead."""
-        running, room = self._running, len(record[1]) + PLACE_BYTES
+        running, room = self._running, len(record.content) + PLACE_BYTES
         # This is read first, because the loop lowers it after it has used the memory.
         size_bytes = self._size_bytes + room
         if (
@@ -105,9 +105,9 @@ class Mailbox:
         self._size_bytes = self._size_bytes - size_bytes if self._records else 0
 
     def _refuse(self, records: list[Encoded], error: BaseException) -> None:
-        batch = BatchDelivery(records[0][2], -1)
+        batch = BatchDelivery(records[0].topic, -1)
         batch.loop = self._running.network.loop
-        batch.timestamps.extend(record[0] for record in records)
+        batch.timestamps.extend(record.timestamp_ms for record in records)
         span = Span(batch, 0, records, ADDED)
         for _, future in span.tags():
             future.refusal = error
@@ -125,7 +125,8 @@ class PostingProducer(Producer):
         """The options are those of a Producer."""
         super().__init__(*args, **options)
         self.mailbox: Mailbox | None = None
-        self.has_functions = self._serializes or isinstance(self._partitioner, FunctionPartitioner)
+        serializes = self._key_serializer is not None or self._value_serializer is not None
+        self.has_functions = serializes or isinstance(self._partitioner, FunctionPartitioner)
         """Whether a record needs code of the program."""
         self.has_transactions = self._transactional_id is not None
         self._futures = FutureTracker()

@@ -205,7 +205,8 @@ class Producer(Generic[Key, Value]):
         self._background.wait_for_callbacks()
 
     def _send(self, arguments: producer.Arguments, is_quiet: bool = False) -> RecordFuture:
-        known = self._topic_for(arguments[0], arguments[4])
+        topic, _, _, _, partition, _ = arguments
+        known = self._topic_for(topic, partition)
         return self._in_turn(
             self._asyncio_client.encode, known, arguments, self._new_future(is_quiet)
         )

@@ -9,7 +9,7 @@ batches then run once for each batch, and not for each record.
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import count
-from operator import itemgetter
+from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
 from ...protocol.records import PLACE_BYTES
@@ -18,14 +18,26 @@ from .accumulator import BATCH_FULL, Accumulator, BatchDelivery
 from .delivery import Delivery
 from .partitioner import Partitioner
 
-Encoded = tuple[int, bytes, str, int | None, Any]
-"""A record's timestamp, the result of `encode_content`, its topic and partition, and a tag.
 
-The partition is None if the sticky partitioner chooses it. The tag is for the caller.
-"""
+class Encoded(NamedTuple):
+    """A record that is ready for a batch; `BatchBuilder.extend` reads its first two fields."""
 
-_CONTENT: Final = itemgetter(1)
-_TAG: Final = itemgetter(4)
+    timestamp_ms: int
+    content: bytes
+    """The result of `encode_content`."""
+    topic: str
+    partition: int | None
+    """None if the sticky partitioner chooses it."""
+    tag: Any = None
+    """Identifies the record for the caller; see `Span.tags`."""
+
+
+# Twice as fast as the named tuple's own constructor. The type checker does not know its type.
+make_encoded: Callable[[type[Encoded], tuple[int, bytes, str, int | None, Any]], Encoded]
+make_encoded = tuple.__new__  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]
+
+_CONTENT: Final = attrgetter("content")
+_TAG: Final = attrgetter("tag")
 
 
 class Span(NamedTuple):
@@ -72,12 +84,13 @@ class BulkAppender:
         groups = defaultdict[tuple[str, int | None], list[Encoded]](list)
         are_sticky = False
         for record in records:
-            _, _, topic, partition, _ = record
-            if (partition is None) is not are_sticky:  # Both kinds may meet in one partition.
+            if (
+                record.partition is None
+            ) is not are_sticky:  # Both kinds may meet in one partition.
                 yield from self._append_groups(groups)
                 groups.clear()
                 are_sticky = not are_sticky
-            groups[topic, partition].append(record)
+            groups[record.topic, record.partition].append(record)
         yield from self._append_groups(groups)
 
     def _append_groups(

@@ -20,6 +20,7 @@ from minikafka.client.blocking import posting
 from minikafka.client.blocking.background_loop import background_loop
 from minikafka.client.blocking.record_future import RecordFuture
 from minikafka.client.errors import ClientNotRunning, KafkaTimeout
+from minikafka.client.produce.bulk import Encoded
 from minikafka.client.produce.partitioner import murmur2
 from minikafka.protocol.errors import ErrorCode, MessageTooLarge
 from minikafka.protocol.records import encode_content, iterate
@@ -85,7 +86,7 @@ def values_of(broker: ScriptedBroker) -> list[bytes]:
 def can_post(producer: Producer) -> bool:
     """Return whether a small record could be posted."""
     content, future = encode_content(None, b"v", ()), RecordFuture(producer._background)
-    return producer._asyncio_client.mailbox.post((0, content, "t", 0, future))
+    return producer._asyncio_client.mailbox.post(Encoded(0, content, "t", 0, future))
 
 
 def test_send_returns_without_the_loop_and_keeps_the_record_as_it_was(leader):
