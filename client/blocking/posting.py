@@ -6,16 +6,18 @@
 The caller finds every fault of a record, so each error is raised by the call that caused it. If the
 mailbox or the buffer is full, the caller waits until the loop has appended its record.
 
-Ctrl-C can stop the caller anywhere, so it only adds to a list. The loop empties that list before it
-handles any other call: a later `flush`, commit or `close` finds the record in the buffer, and so
-does the end of the process. If another thread fills the buffer at the same moment, posted records
-are appended beyond its limit.
+The caller only adds to a list ("One step" in `__init__.py`). Its wake-up of the loop may still be
+missing when another thread or a signal handler makes a call. So each call that must come after the
+posted records first takes them: `append`, `flush`, which `close` calls, and the steps of a
+transaction. If another thread fills the buffer at the same moment, posted records are appended
+beyond its limit.
 """
 
 import contextlib
-from collections.abc import Callable, Generator
+import functools
+from collections.abc import Callable, Coroutine, Generator
 from datetime import datetime, timedelta
-from typing import Any, Final, cast
+from typing import Any, Final, TypeVar, cast
 
 from ...protocol.records import PLACE_BYTES
 from ..delay.topic import DelayTopic
@@ -115,6 +117,20 @@ class Mailbox:
         self._running.sender.fail_delivery(batch, error)
 
 
+Method = TypeVar("Method", bound=Callable[..., Coroutine[Any, Any, None]])
+
+
+def _after_posted(method: Method) -> Method:
+    """Convert a method of `Producer` to one that first takes the posted records."""
+
+    @functools.wraps(method)
+    async def run(producer: "PostingProducer", *args: Any, **kwargs: Any) -> None:
+        await producer.take_posted()
+        await method(producer, *args, **kwargs)
+
+    return cast(Method, run)
+
+
 class PostingProducer(Producer):
     """The producer behind a blocking one. Its async methods run in the loop, the others anywhere.
 
@@ -135,6 +151,9 @@ class PostingProducer(Producer):
     encode_later = Producer._encode_later
     topic_for = Producer._topic_for
     topics_for_later = Producer._topics_for_later
+    flush = _after_posted(Producer.flush)
+    begin_transaction = _after_posted(Producer.begin_transaction)
+    send_offsets_to_transaction = _after_posted(Producer.send_offsets_to_transaction)
 
     @property
     def max_block_ms(self) -> int:
@@ -147,6 +166,7 @@ class PostingProducer(Producer):
 
     async def append(self, record: Encoded) -> None:
         """Append a record behind the posted ones, as soon as there is room."""
+        await self.take_posted()
         await self._append_one(record, self._futures.follow)
 
     async def result_of(self, future: RecordFuture) -> RecordMetadata:
@@ -181,6 +201,7 @@ class PostingProducer(Producer):
             raise self._lifetime.not_running()
         mailbox.ending_count += 1
         try:
+            mailbox.take()
             yield
         finally:
             mailbox.ending_count -= 1
@@ -188,10 +209,4 @@ class PostingProducer(Producer):
     async def _start(self) -> None:
         if self._running is None:
             await super()._start()
-            self.mailbox = Mailbox(super()._require_running(), self._futures.follow)
-
-    def _require_running(self) -> Running:
-        running = super()._require_running()
-        if self.mailbox is not None:
-            self.mailbox.take()
-        return running
+            self.mailbox = Mailbox(self._require_running(), self._futures.follow)

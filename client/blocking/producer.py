@@ -177,13 +177,13 @@ class Producer(Generic[Key, Value]):
             self._background.run(client.take_posted())
         return future
 
-    flush = finishing(producer.Producer.flush)
+    flush = finishing(PostingProducer.flush)
     partitions_for = blocking(producer.Producer.partitions_for)
 
-    begin_transaction = blocking(producer.Producer.begin_transaction)
+    begin_transaction = blocking(PostingProducer.begin_transaction)
     commit_transaction = delivering(PostingProducer.commit_transaction)
     abort_transaction = delivering(PostingProducer.abort_transaction)
-    send_offsets_to_transaction = blocking(producer.Producer.send_offsets_to_transaction)
+    send_offsets_to_transaction = blocking(PostingProducer.send_offsets_to_transaction)
 
     @contextlib.contextmanager
     def transaction(self) -> Generator[None]:

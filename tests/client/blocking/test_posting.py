@@ -283,6 +283,42 @@ def test_posted_records_keep_their_place_among_other_calls(leader):
     assert values_of(leader) == [b"%d" % number for number in range(6)]
 
 
+def delay_wake_ups(producer: Producer) -> None:
+    """Act as another thread that has posted a record, and is just about to wake the loop."""
+    producer._asyncio_client.mailbox._is_announced = True
+
+
+def test_later_calls_come_after_posted_records_whose_wake_up_is_late(leader):
+    large = bytes(posting.MAX_POSTED_BYTES)
+    with producer_of(leader) as producer:
+        delay_wake_ups(producer)
+        producer.send("t", b"before a large record")
+        producer.send("t", large)
+        delay_wake_ups(producer)
+        future = producer.send("t", b"before flush")
+        producer.flush()
+        assert future.done()
+        delay_wake_ups(producer)
+        producer.send("t", b"before close")
+    assert values_of(leader) == [b"before a large record", large, b"before flush", b"before close"]
+
+
+def test_a_posted_record_whose_wake_up_is_late_is_in_its_own_transaction_or_none(shared_broker):
+    name = "late-wake-up"
+    with Producer(**shared_broker.client_options, transactional_id=name) as producer:
+        with producer.transaction():
+            producer.partitions_for(name)
+            delay_wake_ups(producer)
+            producer.send(name, b"inside")
+        delay_wake_ups(producer)
+        between = RecordFuture(producer._background)
+        record = Encoded(0, encode_content(None, b"between", ()), name, 0, between)
+        assert producer._asyncio_client.mailbox.post(record)
+        with producer.transaction():
+            assert between.refusal is not None
+    assert [each.value for each in shared_broker.records(name)] == [b"inside"]
+
+
 def test_each_thread_keeps_its_order(leader):
     def send(name: bytes) -> None:
         for number in range(2 * posting.MAX_POSTED):
