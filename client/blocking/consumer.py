@@ -14,7 +14,7 @@ from typing import Any, Final, Generic, Self, TypeVar
 
 from ...protocol.topic_partition import TopicPartition
 from .. import consumer
-from ..consume.deserializing import RecordDeserializer
+from ..consume.deserializing import RecordDeserializer, deserialize_batches
 from ..consume.ends import Ends
 from ..consume.readers import Call, Loop
 from ..consume.session import RebalanceListener, threaded_change
@@ -289,7 +289,7 @@ class Consumer(Generic[Key, Value]):
                 untaken = self._untaken
                 record = untaken[1] if untaken and untaken[0] is raw else self._deserialize(raw)
             except DeserializationError as error:
-                self._background.run(self._asyncio_client.stop_loan(offer.loan, error))
+                self._background.run(self._asyncio_client.stop_at([error], False, offer.loan))
                 raise
         # Not `next`, which is a call. Without the GIL, only the loop can take a record atomically.
         for taken in offer.records if _HAS_GIL else self._take_in_loop(offer):
@@ -316,19 +316,14 @@ class Consumer(Generic[Key, Value]):
 
     def _deserialize_all(self, deserialize: RecordDeserializer, batches: Batches) -> Batches:
         """Return the records up to the first error in each partition; without any, raise it."""
-        done: Batches = {}
-        errors: list[DeserializationError] = []
-        known = self._untaken
-        for name, raws in batches.items():
-            records = [known[1]] if known is not None and known[0] is raws[0] else []
-            try:
-                records.extend(map(deserialize, raws[len(records) :]))
-            except DeserializationError as error:
-                errors.append(error)
-            if records:
-                done[name] = records
+        untaken = self._untaken
+
+        def once(raw: ConsumerRecord) -> ConsumerRecord:
+            return untaken[1] if untaken and untaken[0] is raw else deserialize(raw)
+
+        done, errors = deserialize_batches(once, batches, stops_at_error=True)
         if errors:
-            self._background.run(self._asyncio_client.stop_batches(errors, bool(done)))
+            self._background.run(self._asyncio_client.stop_at(errors, bool(done)))
         if not done:
             raise errors[0]
         return done

@@ -106,20 +106,24 @@ class LendingConsumer(Consumer):
         self._subscription.withdraw_offer()
         self._returned = None
 
-    async def stop_loan(self, loan: Loan, error: DeserializationError) -> None:
-        """Stop a partition at its next record, unless another thread has moved its position."""
-        await self.note_interrupted_read()
-        state = self._subscription.partitions.get(TopicPartition(*error.record[:2]))
-        if state is not None and state.decoding is loan and loan.next_record is error.record:
-            state.stop_at(error.record.offset, error)
+    async def stop_at(
+        self, errors: list[DeserializationError], has_records: bool, loan: Loan | None = None
+    ) -> None:
+        """Stop partitions at the records of these errors, unless another thread has moved away.
 
-    async def stop_batches(self, errors: list[DeserializationError], has_records: bool) -> None:
-        """Stop partitions at records of the last `getmany`, which returns the earlier ones."""
+        The records are the next one of `loan`, or else from the last batches. `has_records` is
+        whether the call that found the errors returns any records.
+        """
         self._subscription.withdraw_offer()
         for error in errors:
-            state = self._subscription.partitions.get(TopicPartition(*error.record[:2]))
-            if state is not None and (state.position or 0) > error.record.offset:
-                state.stop_at(error.record.offset, error)
+            record = error.record
+            state = self._subscription.partitions.get(TopicPartition(*record[:2]))
+            if state is not None and (
+                (state.position or 0) > record.offset
+                if loan is None
+                else state.decoding is loan and loan.next_record is record
+            ):
+                state.stop_at(record.offset, error)
         if not has_records:
             self._returned = None
 

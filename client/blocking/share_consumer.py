@@ -10,8 +10,8 @@ from typing import Any, Generic, Self
 
 from ...protocol.topic_partition import TopicPartition
 from .. import share_consumer
-from ..consume.deserializing import error_of
-from ..errors import KafkaError
+from ..consume.deserializing import deserialize_batches
+from ..errors import DeserializationError, KafkaError
 from ..options.config import options_of
 from ..public_path import repr_in
 from ..record import Key, ShareRecord, Value
@@ -31,7 +31,7 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
         self._thread = threading.local()
         self._feed.lends_bytes = True
         self.has_deserializers = self._feed.has_deserializers
-        self.deserialized = self._feed.deserialized
+        self.deserialize = self._feed.decoded
         self.turn = Turn(self._timeout_ms)
 
     def caller(self) -> object:
@@ -64,11 +64,10 @@ class _AsyncioShareConsumer(share_consumer.ShareConsumer):
             self.acknowledge(record, "release")
 
     async def release_undecodable(
-        self, records: list[ShareRecord], later: Iterable[KafkaError]
+        self, errors: list[DeserializationError], raised: DeserializationError | None
     ) -> None:
-        """Release records that cannot be deserialized; the next calls raise these errors."""
-        self.release(records)
-        self._require_running().fetcher.errors.extend(later)
+        """See `ShareFeed.release_undecodable`."""
+        self._feed.release_undecodable(errors, raised)
 
     def _has_ended(self, caller: Any) -> bool:
         return caller() is None
@@ -173,21 +172,10 @@ class ShareConsumer(Generic[Key, Value]):
 
     def _deserialize(self, batches: _Batches) -> _Batches:
         """Return the records that the deserializers accept; without any, raise the first error."""
-        done: _Batches = {}
-        failed: list[ShareRecord] = []
-        errors: list[KafkaError] = []
-        for name, raws in batches.items():
-            for raw in raws:
-                try:
-                    record = self._asyncio_client.deserialized(raw)
-                except Exception as cause:  # noqa: BLE001 - a user's function may raise anything
-                    failed.append(raw)
-                    errors.append(error_of(raw, cause))
-                else:
-                    done.setdefault(name, []).append(record)
-        if failed:
-            later = errors if done else errors[1:]
-            self._background.run(self._asyncio_client.release_undecodable(failed, later))
+        wrapped = self._asyncio_client
+        done, errors = deserialize_batches(wrapped.deserialize, batches, stops_at_error=False)
+        if errors:
+            self._background.run(wrapped.release_undecodable(errors, None if done else errors[0]))
         if not done:
             raise errors[0]
         return done

@@ -1,13 +1,25 @@
-"""Applies a program's deserializers to records. PURE."""
+"""Applies a program's deserializers to records. PURE.
 
-from collections.abc import Callable
-from typing import Any
+A record for which a deserializer raises becomes a DeserializationError. Each kind of consumer has
+one rule for it, and first hands out the records that it has deserialized already:
 
+    Consumer       stops the partition there until the program seeks   PartitionState.stop_at
+    ShareConsumer  releases the record, and continues behind it        ShareFeed.release_undecodable
+
+The asyncio consumers deserialize in their event loop. The blocking ones deserialize in the caller's
+thread, and pass the errors to the loop.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
+
+from ...protocol.topic_partition import TopicPartition
 from ..errors import DeserializationError
 from ..record import ConsumerRecord, Value
 
 Deserializer = Callable[[bytes], Value]
 RecordDeserializer = Callable[[ConsumerRecord], ConsumerRecord]
+Record = TypeVar("Record", bound=ConsumerRecord)
 
 # Twice as fast as the named tuple's own constructor. The type checker does not know its type.
 make_record: Callable[[type[ConsumerRecord], tuple[Any, ...]], ConsumerRecord]
@@ -37,6 +49,32 @@ def record_deserializer(
         )
 
     return None if key_deserializer is None and value_deserializer is None else deserialize
+
+
+def deserialize_batches(
+    deserialize: Callable[[Record], Record],
+    batches: Mapping[TopicPartition, list[Record]],
+    *,
+    stops_at_error: bool,
+) -> tuple[dict[TopicPartition, list[Record]], list[DeserializationError]]:
+    """Return the deserialized records of the partitions that have any, and the errors.
+
+    With `stops_at_error`, the records behind an error in the same partition are left out.
+    """
+    done: dict[TopicPartition, list[Record]] = {}
+    errors: list[DeserializationError] = []
+    for name, raws in batches.items():
+        records: list[Record] = []
+        for raw in raws:
+            try:
+                records.append(deserialize(raw))
+            except DeserializationError as error:
+                errors.append(error)
+                if stops_at_error:
+                    break
+        if records:
+            done[name] = records
+    return done, errors
 
 
 def error_of(record: ConsumerRecord, cause: Exception, remedy: str = "") -> DeserializationError:

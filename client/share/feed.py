@@ -6,12 +6,12 @@ A worker takes records as bytes and deserializes them itself, because a dead let
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from ...protocol.api.share_acknowledge import ACCEPT, RELEASE
 from ...protocol.api.share_fetch import RECORD_LIMIT
 from ..consume.deserializing import Deserializer, error_of
-from ..errors import ClientNotRunning
+from ..errors import ClientNotRunning, DeserializationError
 from ..feed import Feed, Reader
 from ..group.driver import MembershipDriver
 from ..network.network import Network
@@ -136,25 +136,44 @@ class ShareFeed(Feed):
     def from_buffer(self, fetcher: ShareFetcher, count: int) -> list[ShareRecord]:
         """Take records that are still locked; release those that a deserializer rejects."""
         records: list[ShareRecord] = []
-        is_raw = self.is_handed_over or self.lends_bytes
+        is_raw = self.is_handed_over or self.lends_bytes or not self.has_deserializers
         while fetcher.buffer and len(records) < count:
             record = fetcher.buffer.popleft()
             if not fetcher.holds(record):
                 continue
             try:
-                records.append(record if is_raw else self.deserialized(record))
-            except Exception as cause:  # noqa: BLE001 - a user's function may raise anything
-                fetcher.acknowledge(record, RELEASE, None)
-                fetcher.errors.append(error_of(record, cause))
+                records.append(record if is_raw else self.decoded(record))
+            except DeserializationError as error:
+                self.release_undecodable([error])
         return records
+
+    def release_undecodable(
+        self, errors: list[DeserializationError], raised: DeserializationError | None = None
+    ) -> None:
+        """Release the records of these errors. The next calls raise each error, except `raised`."""
+        _, _, fetcher, implicit_acks = self._require_running()
+        for error in errors:
+            record = cast(ShareRecord, error.record)
+            implicit_acks.discard(record)
+            if fetcher.holds(record):
+                fetcher.acknowledge(record, RELEASE, None)
+            if error is not raised:
+                fetcher.errors.append(error)
 
     @property
     def has_deserializers(self) -> bool:
         """Whether `deserialized` changes records."""
         return any(self._deserializers)
 
+    def decoded(self, record: ShareRecord) -> ShareRecord:
+        """Apply the deserializers to a record; raises DeserializationError."""
+        try:
+            return self.deserialized(record)
+        except Exception as cause:  # A program's function may raise anything.
+            raise error_of(record, cause) from cause
+
     def deserialized(self, record: ShareRecord) -> ShareRecord:
-        """Apply the deserializers to a record; raises their errors."""
+        """Apply the deserializers to a record; raises their own errors, for a dead letter."""
         if not any(self._deserializers):
             return record
         key, value = (
