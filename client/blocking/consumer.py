@@ -46,7 +46,7 @@ class _Loops(Iterator[T]):
         loop = Loop(threading.current_thread())
         step = functools.partial(self._step, loop)
         loop.iterator = weakref.ref(step)
-        # Not a generator, which would end at the first Ctrl-C or error.
+        # Not a generator, which would end at the first exception.
         return iter(step, None)
 
     def __next__(self) -> T:
@@ -171,7 +171,7 @@ class Consumer(Generic[Key, Value]):
                     return record
                 record = None
         except BaseException:
-            # After Ctrl-C here, `close` has to commit, as it does after an interrupted wait.
+            # "Undo" in `__init__.py`: `close` has to commit, as after an interrupted wait.
             with contextlib.suppress(ClientNotRunning, RuntimeError):  # from `check_caller`
                 self._background.run(self._asyncio_client.note_interrupted_read())
             raise
@@ -192,7 +192,7 @@ class Consumer(Generic[Key, Value]):
                 if isinstance(found, Offer):
                     name = found.loan.name
                     for taken in found.records if _HAS_GIL else self._take_in_loop(found):
-                        found = {name: taken}  # before any call, at which Ctrl-C could lose them
+                        found = {name: taken}  # "No call" in `__init__.py`
                         break
                     else:
                         found = None
@@ -278,7 +278,7 @@ class Consumer(Generic[Key, Value]):
     def _take(self, offer: Offer) -> ConsumerRecord | None:
         """Deserialize the next record, and then take it; return None if the offer has ended.
 
-        The callers must return the record without another call, after which Ctrl-C could lose it.
+        The callers must return the record at once ("No call" in `__init__.py`).
         """
         raw = record = None
         if self._deserialize is not None:
@@ -291,7 +291,7 @@ class Consumer(Generic[Key, Value]):
             except DeserializationError as error:
                 self._background.run(self._asyncio_client.stop_at([error], False, offer.loan))
                 raise
-        # Not `next`, which is a call. Without the GIL, only the loop can take a record atomically.
+        # Without the GIL, only the loop can take a record in one step.
         for taken in offer.records if _HAS_GIL else self._take_in_loop(offer):
             return record or taken
         if raw is not None and record is not None:

@@ -8,9 +8,9 @@ positions and commits cover only those that were taken, `getmany` gets the other
 rebalance drops them.
 
 The caller gets an `Offer`, an iterator over the loan. It deserializes a record first, and takes it
-afterwards. It changes nothing but this iterator, so neither an error nor Ctrl-C can leave anything
-half done. The loop withdraws the offer whenever the consumer has something else to do first, such
-as a rebalance or an automatic commit.
+afterwards ("One step" in `__init__.py`), so a failed deserializer has taken nothing. The loop
+withdraws the offer whenever the consumer has something else to do first, such as a rebalance or an
+automatic commit.
 
 For `batches`, the offer yields whole batches, which the caller takes first and puts back after an
 error. The loop collects a batch that spans loans.
@@ -169,7 +169,7 @@ class LendingConsumer(Consumer):
             except KafkaError as error:
                 failure = error
             state.decoding = loan = Loan(state, start, records, failure)
-        except BaseException:  # With gevent, Ctrl-C can arrive here.
+        except BaseException:  # "Undo" in `__init__.py`: with gevent, signals reach the loop.
             self._feed.seek(state.name, start, state.position_epoch)
             raise
         self._lent_at_s = monotonic_s()

@@ -82,7 +82,7 @@ class Mailbox:
             if not self._is_announced:
                 self._is_announced = True
                 running.network.loop.call_soon_threadsafe(self.take)
-        except BaseException:  # After Ctrl-C, later records would rely on a missing wake-up.
+        except BaseException:  # "Undo" in `__init__.py`: later records rely on this wake-up.
             running.network.loop.call_soon_threadsafe(self.take)
             raise
         return True

@@ -193,7 +193,7 @@ class Producer(Generic[Key, Value]):
         its error is raised at the end of the block. After a ProducerFenced that is not `retriable`,
         this producer cannot continue. After most other errors, another transaction can begin.
         """
-        # The stack knows whether the block is open, even if Ctrl-C has interrupted a call.
+        # "Undo" in `__init__.py`: the stack always knows whether the block is open.
         block = contextlib.AsyncExitStack()
         try:
             self._background.run(block.enter_async_context(self._asyncio_client.transaction()))
@@ -235,12 +235,12 @@ class Producer(Generic[Key, Value]):
         """Encode and post a record, while no other thread calls the program's functions."""
         if (turn := self._turn) is None:
             return self._post(encode(known, record, future), future)
-        try:  # This includes `acquire`, because Ctrl-C can come as soon as that returns.
+        try:  # This includes `acquire` ("No call" in `__init__.py`).
             if not turn.acquire(False):
                 self._wait_for(turn)
             return self._post(encode(known, record, future), future)
         finally:
-            try:  # noqa: SIM105 - Ctrl-C can interrupt the code of `suppress`
+            try:  # noqa: SIM105 - `suppress` would be a call
                 turn.release()
             except RuntimeError:
                 pass  # This thread has not got the lock.

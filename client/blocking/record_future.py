@@ -72,7 +72,7 @@ class RecordFuture(Future[RecordMetadata]):
         self.is_used = True
         if outcome is None or state is not vars(plain):
             self.tell_batch()
-        # Each use begins with the lock. As it comes last, all this is repeated after Ctrl-C.
+        # Each use begins with the lock, so it comes last ("Undo" in `__init__.py`).
         fields.setdefault("_condition", state["_condition"])
         fields.pop("_initial", None)
 
@@ -148,9 +148,8 @@ class RecordFuture(Future[RecordMetadata]):
     def copy_result(self, batch: BatchDelivery, index: int) -> None:
         """Complete the future, or try again later if the program keeps a lock that this needs.
 
-        A signal handler can run while a lock is held, and after Ctrl-C it may stay held. The loop
-        must still deliver the other records. It waits only for the first of such locks, because
-        `futures.wait` takes those of all its futures.
+        The loop must still deliver the other records ("Held locks" in `__init__.py`). It waits only
+        for the first of such locks, because `futures.wait` takes those of all its futures.
         """
         locked = self._background.locked_futures
         if not self._lock(0 if locked else FUTURE_WAIT_S):

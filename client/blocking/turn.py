@@ -14,10 +14,10 @@ Result = TypeVar("Result")
 
 
 class Turn:
-    """A lock with a time limit that Ctrl-C cannot leave held, also with gevent.
+    """A lock with a time limit that an interrupted caller cannot leave held, also with gevent.
 
-    `with lock` has no time limit. After `acquire(timeout=...)`, Ctrl-C can come before the caller
-    knows that it has the lock. So a caller instead leaves a mark, which it can recognize later.
+    `with lock` has no time limit, and `acquire(timeout=...)` breaks the rule "No call" in
+    `__init__.py`. So a caller instead leaves a mark, which it can recognize later.
     """
 
     def __init__(self, timeout_ms: int) -> None:
@@ -33,7 +33,7 @@ class Turn:
                 self._wait(mark)
             return function(argument)
         finally:
-            # No call here: Ctrl-C comes after calls, and would lose the result or keep the turn.
+            # "No call": the result must be returned, and the turn must end.
             if None in slot and slot[None] is mark:
                 del slot[None]
 
