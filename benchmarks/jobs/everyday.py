@@ -3,6 +3,10 @@
 A record has a key and about 100 bytes of JSON, and the serializers are the lambdas that most
 programs use. The time of a consumer includes joining its group and the first fetch, because
 libraries decode records before the program asks for them.
+
+Typed values are pydantic models. minikafka converts them with `json_serializer_for`, which also
+checks that each one would arrive equal, and `json_deserializer_for`. The other libraries use the
+model's own methods.
 """
 
 import json
@@ -11,7 +15,7 @@ import warnings
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing, contextmanager, suppress
-from itertools import islice
+from itertools import cycle, islice
 from multiprocessing.connection import Connection
 from typing import Any, Final, NamedTuple
 
@@ -73,6 +77,12 @@ class Library(ABC):
     def send(self, key: bytes, value: object) -> Any:
         return self.producer.send(self.job.sink, value, key)
 
+    def serializer_for(self, model: Any) -> Convert:
+        return lambda value: value.model_dump_json().encode()
+
+    def deserializer_for(self, model: Any) -> Convert:
+        return model.model_validate_json
+
 
 class KafkaPython(Library):
     """kafka-python."""
@@ -109,6 +119,16 @@ class Minikafka(Library):
 
     def wait(self, sent: Any) -> None:
         sent.result()
+
+    def serializer_for(self, model: Any) -> Convert:
+        from minikafka.serializers import json_serializer_for
+
+        return json_serializer_for(model)
+
+    def deserializer_for(self, model: Any) -> Convert:
+        from minikafka.serializers import json_deserializer_for
+
+        return json_deserializer_for(model)
 
 
 class Confluent(Library):
@@ -165,19 +185,39 @@ def run(pipe: Connection, program: Program, job: Job) -> Figures:
     return program(library, job.records)
 
 
-def read(library: Library, records: int) -> Figures:
+def read(library: Library, records: int, deserializer: Convert = FROM_JSON) -> Figures:
     """Read records with a deserializer, in a `for` loop."""
-    with _consuming(library) as consumer, Meter([os.getpid()]) as meter:
+    with _consuming(library, deserializer) as consumer, Meter([os.getpid()]) as meter:
         for _ in islice(library.read(consumer), records):
             pass
     return _cpu(meter, records)
 
 
+def read_typed(library: Library, records: int) -> Figures:
+    """Read the same records as models."""
+    from .orders import Order
+
+    return read(library, records, library.deserializer_for(Order))
+
+
 def send(library: Library, records: int) -> Figures:
     """Send records with a serializer, and wait for the acknowledgements at the end."""
-    with _producing(library, TO_JSON), Meter([os.getpid()]) as meter:
+    with _producing(library, TO_JSON, order_of(0)), Meter([os.getpid()]) as meter:
         for number in range(records):
             library.send(key_of(number), order_of(number))
+        library.producer.flush()
+    return _cpu(meter, records)
+
+
+def send_typed(library: Library, records: int) -> Figures:
+    """Send models like `send`; they are created before the measurement."""
+    from .orders import Order
+
+    orders = [Order(**order_of(number)) for number in range(1000)]
+    serializer = library.serializer_for(Order)
+    with _producing(library, serializer, orders[0]), Meter([os.getpid()]) as meter:
+        for number, order in enumerate(islice(cycle(orders), records)):
+            library.send(key_of(number), order)
         library.producer.flush()
     return _cpu(meter, records)
 
@@ -185,8 +225,8 @@ def send(library: Library, records: int) -> Figures:
 def transform(library: Library, records: int) -> Figures:
     """Read records with a deserializer, change them, and send them with a serializer."""
     with (
-        _producing(library, TO_JSON),
-        _consuming(library) as consumer,
+        _producing(library, TO_JSON, order_of(0)),
+        _consuming(library, FROM_JSON) as consumer,
         Meter([os.getpid()]) as meter,
     ):
         for key, order in islice(library.read(consumer), records):
@@ -198,7 +238,7 @@ def transform(library: Library, records: int) -> Figures:
 def send_and_wait(library: Library, records: int) -> Figures:
     """Wait for the acknowledgement of each record before the next one is sent."""
     value = TO_JSON(order_of(0))
-    with _producing(library, None), Meter([]) as meter:
+    with _producing(library, None, b""), Meter([]) as meter:
         for number in range(records):
             library.wait(library.send(key_of(number), value))
     return {"time, µs per record": meter.seconds * 1e6 / records}
@@ -224,17 +264,17 @@ def fill_buffer(pipe: Connection, bootstrap: str, topic: str, buffer_bytes: int)
     return {"growth of memory, MiB": growth_mib, "records": records}
 
 
-def _producing(library: Library, serializer: Convert) -> closing[Any]:
+def _producing(library: Library, serializer: Convert, first_value: object) -> closing[Any]:
     """Open the library's producer for a `with` block, and connect it with a first record."""
     library.open_producer(serializer)
-    library.wait(library.send(key_of(0), order_of(0) if serializer else b""))
+    library.wait(library.send(key_of(0), first_value))
     return closing(library.producer)
 
 
 @contextmanager
-def _consuming(library: Library) -> Generator[Any]:
+def _consuming(library: Library, deserializer: Convert) -> Generator[Any]:
     """Open the library's consumer for a `with` block, and commit at its end."""
-    with closing(library.new_consumer(FROM_JSON)) as consumer:
+    with closing(library.new_consumer(deserializer)) as consumer:
         yield consumer
         consumer.commit()
 

@@ -66,6 +66,23 @@ def send(_: Connection, servers: str, count: int) -> None:
             producer.send(TOPIC, order_of(number), key_of(number))
 
 
+def _billing(servers: str) -> sync.Consumer:
+    options = {"bootstrap_servers": servers, "group_id": GROUP, "auto_offset_reset": "earliest"}
+    return sync.Consumer(TOPIC, value_deserializer=FROM_JSON, **options)
+
+
+def read_until_end(_: Connection, servers: str, count: int) -> None:
+    """Read those orders in a group, up to the end of the topic."""
+    with _billing(servers) as consumer:
+        assert sum(1 for _ in consumer.until_end()) == count
+
+
+def read_batches(_: Connection, servers: str, count: int) -> None:
+    """Do the same in batches."""
+    with _billing(servers) as consumer:
+        assert sum(map(len, consumer.batches(until_end=True))) == count
+
+
 def send_later(_: Connection, servers: str, count: int) -> None:
     """Send orders with a delay of an hour."""
     with sync.Producer(bootstrap_servers=servers, value_serializer=TO_JSON) as producer:

@@ -19,7 +19,7 @@ def _case(name: str, program: Program, records: int, *, is_batched: bool = True)
     def measure(cluster: Cluster, effort: Effort) -> Rounds:
         target, count = cluster.target, effort.count(records)
         with cluster.topic(PARTITIONS) as source, cluster.topic(PARTITIONS) as sink:
-            if program in (everyday.read, everyday.transform):
+            if program in (everyday.read, everyday.read_typed, everyday.transform):
                 _fill(cluster, source, count, is_batched)
             job = Job(target.library, cluster.bootstrap, source, sink, count)
             while True:
@@ -58,6 +58,8 @@ SUITE: Final = Suite(
         _case("`for record in consumer`, JSON", everyday.read, 50_000),
         _case("the same, one record in each batch", everyday.read, 6_000, is_batched=False),
         _case("`send`, JSON", everyday.send, 50_000),
+        _case("`for record in consumer`, typed values", everyday.read_typed, 50_000),
+        _case("`send`, typed values", everyday.send_typed, 50_000),
         _case("read, transform and write", everyday.transform, 20_000),
         _case("`send(…).result()`", everyday.send_and_wait, 250),
         Case("a full buffer of 32 MiB (one round)", _full_buffer, None, without=TARGETS[1:]),

@@ -182,6 +182,8 @@ FEATURES: Final = [
         ("a first record to each of {} topics", 150, *WRITTEN_TOPICS),
         ("a group reads {} topics", 150, *READ_TOPICS),
         ("`send` {} records", 20_000, RECORDS),
+        ("`until_end`, {} records", 20_000, RECORDS, _program(programs.read_until_end)),
+        ("`batches`, {} records", 20_000, RECORDS, _program(programs.read_batches)),
         ("`send_later` {} records", 2_000, _program(programs.send_later)),
         ("{} records in transactions", 2_000, _program(programs.send_in_transactions)),
         ("a share group reads {} records", 5_000, RECORDS, _program(programs.read_shared)),
