@@ -34,7 +34,7 @@ in `shared/repair_fetch.py`. Any other client with ANY_REPLICA_ID, such as
 `kafka-replica-verification`, is a consumer that may also read from followers.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 
 from ...protocol.api.fetch import (
     ANY_REPLICA_ID,
@@ -65,7 +65,7 @@ from ..replica.partition import Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import FULL_ACCESS, READ, TOPIC, Access
-from ..runtime.time_slice import TimeSlice
+from ..requests.slicing import Sliced, run_in_slices
 from .shared import follower_fetch, implicit_fetch
 from .shared.fetch_responses import (
     MAX_WAIT_MS,
@@ -86,7 +86,7 @@ listed, which takes a few microseconds each."""
 
 
 def handle(exchange: Exchange, request: FetchRequest, context: Context) -> FetchResponse | None:
-    """Read the wanted partitions; return the response, or None to wait for more records."""
+    """Read the wanted partitions, and respond at once or when there are enough records."""
     if request.replica_state.replica_id >= 0 or request.replica_id >= 0:
         return follower_fetch.handle(exchange, request, context)
     if request.replica_state.replica_id == ANY_REPLICA_ID and _is_of_repair(request):
@@ -96,42 +96,13 @@ def handle(exchange: Exchange, request: FetchRequest, context: Context) -> Fetch
     session = _open_session(exchange, request, context)
     if isinstance(session, ErrorCode):
         return FetchResponse(error_code=session, responses=[])
-    return Fetch(exchange, request, context, session).read()
-
-
-def _is_of_repair(request: FetchRequest) -> bool:
-    """Tell a repair from Kafka's tools: it asks for one partition, and for no wait and no bytes."""
-    has_one_partition = [len(topic.partitions) for topic in request.topics] == [1]
-    return has_one_partition and request.max_wait_ms == request.min_bytes == 0
-
-
-def _open_session(
-    exchange: Exchange, request: FetchRequest, context: Context
-) -> FetchSession | ErrorCode:
-    """Return a new or implicit session for a full request, and else the one that it continues."""
-    sessions, principal = context.fetch_sessions, exchange.session.principal
-    uses_topic_ids = exchange.version >= FIRST_VERSION_WITH_TOPIC_IDS
-    if _is_full(request):
-        sessions.close_own(request.session_id, principal)
-        if implicit_fetch.applies(exchange, request):
-            return implicit_fetch.open_session(exchange, request, context)
-        session = FetchSession(uses_topic_ids, principal)
-        session.update(request.topics)
-        return session
-    found = sessions.find(request.session_id, request.session_epoch, uses_topic_ids, principal)
-    if isinstance(found, FetchSession):
-        context.replicas.finish(found)
-        now_ms = context.replicas.now_ms()
-        sessions.update(found, request.topics, request.forgotten_topics_data, now_ms)
-    return found
-
-
-def _is_full(request: FetchRequest) -> bool:
-    return request.session_epoch in (INITIAL_EPOCH, FINAL_EPOCH)
+    fetch = Fetch(exchange, request, context, session)
+    run_in_slices(fetch.read(), fetch if len(session.moved) > 1 else None, exchange, context.clock)
+    return None
 
 
 class Fetch:
-    """A fetch request that is being handled or waits for records."""
+    """A fetch request that is being handled or waits for records; a `slicing.Pausable`."""
 
     __slots__ = (
         "_confirmed",
@@ -143,7 +114,6 @@ class Fetch:
         "_reader",
         "_request",
         "_session",
-        "_unread",
     )
 
     def __init__(
@@ -161,8 +131,25 @@ class Fetch:
         self._number = 0
         """Its number in the purgatory, while it waits."""
         self._reader: PartitionReader
-        self._unread: Iterator[SessionPartition]
         self._begin_reading()
+
+    def read(self) -> Sliced:
+        """Read the partitions; then respond, or wait for records or for a confirmation."""
+        yield from self._read_partitions()
+        if unconfirmed := self._reader.unconfirmed:
+            self.pause()
+            self._context.confirmations.confirm(unconfirmed, self._after_confirming)
+        elif self.must_wait:
+            self.park(min(self._request.max_wait_ms, MAX_WAIT_MS))
+        else:
+            self._exchange.answer(self.respond())
+
+    def _read_partitions(self) -> Sliced:
+        for partition in list(self._session.to_read()):
+            yield  # Other clients may run here, and change the session.
+            self._reader.read(partition)
+            if not self._is_full and self._reader.is_full:
+                break  # The next request begins with the remaining partitions.
 
     def _begin_reading(self) -> None:
         access = self._exchange.session.access
@@ -172,49 +159,28 @@ class Fetch:
         if isinstance(self._session, ImplicitSession):
             self._session.note_deleted(self._context.controller.image.deleted_topics)
         self._session.take_newly_moved()
-        self._unread = iter(self._session.to_read())
-
-    def read(self) -> FetchResponse | None:
-        """Read partitions; return the response, or None to wait for records or for a turn."""
-        time_slice = TimeSlice(self._context.clock) if len(self._session.moved) > 1 else None
-        if not self._read_partitions(time_slice):
-            # In the purgatory, the session's next request or a shutdown can still finish it.
-            self.park(MAX_WAIT_MS)
-        elif unconfirmed := self._reader.unconfirmed:
-            self._is_reading = True
-            self.park(MAX_WAIT_MS)
-            self._context.confirmations.confirm(unconfirmed, self._after_confirming)
-        elif self.must_wait:
-            self.park(min(self._request.max_wait_ms, MAX_WAIT_MS))
-        else:
-            return self.respond()
-        return None
 
     def _after_confirming(self, leads: bool) -> None:
         if self._context.replicas.cancel(self._number):
             self._confirmed = self._reader.unconfirmed if leads else ()
             purgatory.finish(self)
 
-    def _read_partitions(self, time_slice: TimeSlice | None) -> bool:
-        """Return True after the last partition, or False if the others are left to a later turn."""
-        reader, is_late = self._reader, False
-        for partition in self._unread:
-            if is_late and self._exchange.continue_later(self._continue):
-                # A copy, because the session changes in the meantime.
-                self._is_reading, self._unread = True, iter([partition, *self._unread])
-                return False
-            reader.read(partition)
-            if not self._is_full and reader.is_full:
-                break  # The next request begins with the remaining partitions.
-            is_late = time_slice is not None and time_slice.is_over and reader.has_records_to_send
-        return True
+    def may_pause(self) -> bool:
+        """Whether the request has enough for its response, so that it waits only for its turn."""
+        return self._reader.has_records_to_send
 
-    def _continue(self) -> None:
-        if self._context.replicas.cancel(self._number):
-            self._session.is_waiting = False
-            self._context.replicas.lease.check()
-            if (response := self.read()) is not None:
-                self._exchange.answer(response)
+    def pause(self) -> None:
+        """Wait in the purgatory, where the session's next request or a shutdown can finish it."""
+        self._is_reading = True
+        self.park(MAX_WAIT_MS)
+
+    def resume(self) -> bool:
+        """Leave the purgatory; return False if the request was finished or cancelled there."""
+        if not self._context.replicas.cancel(self._number):
+            return False
+        self._session.is_waiting = False
+        self._context.replicas.lease.check()
+        return True
 
     @property
     def must_wait(self) -> bool:
@@ -247,7 +213,7 @@ class Fetch:
         """Read the partitions again, and send the response."""
         self._session.is_waiting = False
         self._begin_reading()
-        self._read_partitions(None)
+        run_in_slices(self._read_partitions(), None, self._exchange, self._context.clock)
         self._exchange.answer(self.respond())
 
     def fail(self, error: Exception) -> None:
@@ -282,6 +248,37 @@ class Fetch:
         elif session.id == NO_SESSION:
             session.close()
         return response
+
+
+def _is_of_repair(request: FetchRequest) -> bool:
+    """Tell a repair from Kafka's tools: it asks for one partition, and for no wait and no bytes."""
+    has_one_partition = [len(topic.partitions) for topic in request.topics] == [1]
+    return has_one_partition and request.max_wait_ms == request.min_bytes == 0
+
+
+def _open_session(
+    exchange: Exchange, request: FetchRequest, context: Context
+) -> FetchSession | ErrorCode:
+    """Return a new or implicit session for a full request, and else the one that it continues."""
+    sessions, principal = context.fetch_sessions, exchange.session.principal
+    uses_topic_ids = exchange.version >= FIRST_VERSION_WITH_TOPIC_IDS
+    if _is_full(request):
+        sessions.close_own(request.session_id, principal)
+        if implicit_fetch.applies(exchange, request):
+            return implicit_fetch.open_session(exchange, request, context)
+        session = FetchSession(uses_topic_ids, principal)
+        session.update(request.topics)
+        return session
+    found = sessions.find(request.session_id, request.session_epoch, uses_topic_ids, principal)
+    if isinstance(found, FetchSession):
+        context.replicas.finish(found)
+        now_ms = context.replicas.now_ms()
+        sessions.update(found, request.topics, request.forgotten_topics_data, now_ms)
+    return found
+
+
+def _is_full(request: FetchRequest) -> bool:
+    return request.session_epoch in (INITIAL_EPOCH, FINAL_EPOCH)
 
 
 def _cancel(replicas: ReplicaManager, session: FetchSession, number: int) -> None:

@@ -16,9 +16,9 @@ rules out a successor before it responds with OUT_OF_ORDER_SEQUENCE_NUMBER.
 """
 
 import logging
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from functools import partial
-from typing import cast
+from typing import Any
 
 from ...protocol.api.produce import (
     CurrentLeader,
@@ -34,15 +34,13 @@ from ...protocol.api.produce import (
 from ...protocol.batch import CODEC_MASK, CRC_END, TRANSACTIONAL_BIT
 from ...protocol.compression import CompressionType
 from ...protocol.errors import ErrorCode
-from ...protocol.primitives import Buffer
 from ..config.options import shown
 from ..coordinator.registry import INTERNAL_TOPICS
-from ..replica.manager import Unserved
 from ..replica.partition import AppendResult, Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
-from ..runtime.time_slice import TimeSlice
-from .shared.produce_batches import copy_batches
+from ..requests.slicing import Sliced, run_in_slices
+from .shared.produce_pauses import pauses_of
 from .shared.topics import LeaderHints, find_replica, find_topic
 
 ALL_REPLICAS = -1
@@ -94,72 +92,65 @@ def handle(
         if request.transactional_id is not None and _begins_transaction(exchange, request, context):
             return
         wait = ProduceWait(exchange, request.acks, context)
-    _take_turn(exchange, request, _append_batches(exchange, request, context, wait), is_first=True)
-
-
-def _take_turn(
-    exchange: Exchange, request: ProduceRequest, slices: Iterator[None], *, is_first: bool = False
-) -> None:
-    """Append the batches of one time slice, and leave the others to a later turn."""
-    for _ in slices:
-        if exchange.continue_later(partial(_take_turn, exchange, request, slices)):
-            if is_first:
-                copy_batches(request)
-            return
-    exchange.unblock()
+    work = _append_batches(exchange, request, context, wait)
+    run_in_slices(work, pauses_of(request, context), exchange, context.clock)
 
 
 def _append_batches(
     exchange: Exchange, request: ProduceRequest, context: Context, wait: "ProduceWait"
-) -> Iterator[None]:
-    """Check and stage the batches of a request; yields when a time slice is used up."""
-    refused, replicas = _refuse_request(request), context.replicas
-    time_slice, now_ms = TimeSlice(context.clock), context.clock.now_ms()
-    may_pause: bool | None = None
+) -> Sliced:
+    """Check and stage the batches of a request, and let it wait for their write."""
+    replicas = context.replicas
     for topic in request.topic_data:
-        found = find_topic(context.controller.image, topic.name, topic.topic_id)
         results = wait.add_topic(topic.name, topic.topic_id)
         for data in topic.partition_data:
-            if time_slice.is_over:
-                if may_pause is None:
-                    may_pause = _may_pause(request, context)
-                if may_pause:
-                    yield
-                time_slice, now_ms = TimeSlice(context.clock), context.clock.now_ms()
-                found = find_topic(context.controller.image, topic.name, topic.topic_id)
-            partition = find_replica(found, data.index, replicas)
-            if isinstance(partition, Unserved):
-                problem = refused or AppendResult(partition.error_code, partition.message)
-                note_rejected(topic, data, problem.error_code, context)
-                results.append((data.index, None, problem))
-                continue
-            problem = refused or _refuse_partition(exchange.version, request, data, partition)
-            if problem is not None:
-                note_rejected(topic, data, problem.error_code, context)
-                results.append((data.index, None, problem))
-                continue
-            batch = cast(memoryview, data.records)
-            result = replicas.append(partition, batch, now_ms, request.acks)
-            results.append((data.index, partition, result))
+            yield  # Other clients may run here.
+            found = _find_writable(exchange.version, request, topic, data, context)
+            if isinstance(found, Partition):
+                batch: Any = data.records
+                result = replicas.append(found, batch, context.clock.now_ms(), request.acks)
+                results.append((data.index, found, result))
+            else:
+                note_rejected(topic, data, found.error_code, context)
+                results.append((data.index, None, found))
     replicas.finish_after_write(wait, request.timeout_ms)
+    exchange.unblock()
 
 
-def _may_pause(request: ProduceRequest, context: Context) -> bool:
-    """Whether the checks before the first append have covered all batches of the request.
+def _find_writable(
+    version: int,
+    request: ProduceRequest,
+    topic: ProduceRequestTopic,
+    data: ProduceRequestPartition,
+    context: Context,
+) -> Partition | AppendResult:
+    """Return the partition for a batch, or an error if this request may not append it there.
 
-    The ACLs are not checked for an unknown topic id, and a transaction is not verified for a
-    partition that this node does not lead. Either could become writable during a pause.
+    Repeated requests bypass this function, see `handle`.
     """
-    for topic in request.topic_data:
-        found = find_topic(context.controller.image, topic.name, topic.topic_id)
-        if found is ErrorCode.UNKNOWN_TOPIC_ID:
-            return False
-        if request.transactional_id is not None:
-            for data in topic.partition_data:
-                partition = find_replica(found, data.index, context.replicas)
-                if isinstance(partition, Unserved) or not partition.role.is_serving:
-                    return False
-    return True
+    if request.acks not in (-1, 0, 1):
+        message = f"acks must be -1, 0 or 1, not {request.acks}"
+        return AppendResult(ErrorCode.INVALID_REQUIRED_ACKS, message)
+    found = find_topic(context.controller.image, topic.name, topic.topic_id)
+    partition = find_replica(found, data.index, context.replicas)
+    if not isinstance(partition, Partition):
+        return AppendResult(partition.error_code, partition.message)
+    if partition.topic in INTERNAL_TOPICS:
+        message = f"clients cannot write to the internal topic {partition.topic!r}"
+        return AppendResult(ErrorCode.INVALID_TOPIC_EXCEPTION, message)
+    batch = data.records
+    if not batch:
+        message = "the request has no record batch for this partition"
+        return AppendResult(ErrorCode.INVALID_RECORD, message)
+    # The batch is not validated yet, so it may be too short.
+    attributes = batch[ATTRIBUTES_LOW_BYTE] if len(batch) > ATTRIBUTES_LOW_BYTE else 0
+    if attributes & TRANSACTIONAL_BIT and request.transactional_id is None:
+        message = "a request with a transactional batch needs a transactional id"
+        return AppendResult(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, message)
+    if version < FIRST_VERSION_WITH_ZSTD and attributes & CODEC_MASK == CompressionType.zstd:
+        message = "this client is too old for zstd: update it or choose another compression"
+        return AppendResult(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, message)
+    return partition
 
 
 def note_rejected(
@@ -188,42 +179,6 @@ def _begins_transaction(exchange: Exchange, request: ProduceRequest, context: Co
         handle(exchange, request, context, wait)
 
     return begin(exchange, request, context, resume)
-
-
-def _refuse_request(request: ProduceRequest) -> AppendResult | None:
-    if request.acks not in (-1, 0, 1):
-        message = f"acks must be -1, 0 or 1, not {request.acks}"
-        return AppendResult(ErrorCode.INVALID_REQUIRED_ACKS, message)
-    return None
-
-
-def _refuse_partition(
-    version: int, request: ProduceRequest, data: ProduceRequestPartition, partition: Partition
-) -> AppendResult | None:
-    """Return an error for a batch that this request may not contain.
-
-    Repeated requests bypass this function. A check of the records belongs in
-    `replica/batch_checks.py::refuse_batch`.
-    """
-    if partition.topic in INTERNAL_TOPICS:
-        message = f"clients cannot write to the internal topic {partition.topic!r}"
-        return AppendResult(ErrorCode.INVALID_TOPIC_EXCEPTION, message)
-    if not data.records:
-        message = "the request has no record batch for this partition"
-        return AppendResult(ErrorCode.INVALID_RECORD, message)
-    attributes = _attributes(data.records)
-    if attributes & TRANSACTIONAL_BIT and request.transactional_id is None:
-        message = "a request with a transactional batch needs a transactional id"
-        return AppendResult(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, message)
-    if version < FIRST_VERSION_WITH_ZSTD and attributes & CODEC_MASK == CompressionType.zstd:
-        message = "this client is too old for zstd: update it or choose another compression"
-        return AppendResult(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, message)
-    return None
-
-
-def _attributes(batch: Buffer) -> int:
-    """Return the low byte of the attributes of a batch that is not validated yet."""
-    return batch[ATTRIBUTES_LOW_BYTE] if len(batch) > ATTRIBUTES_LOW_BYTE else 0
 
 
 def _level_of(code: ErrorCode, partition: Partition | None) -> int:
@@ -280,20 +235,18 @@ class ProduceWait:
 
     def finish(self) -> None:
         """Send the response; batches that are not acknowledged by now have timed out."""
-        if self._acks == ALL_REPLICAS:
-            for results in self._topics.values():
-                for _, partition, result in results:
-                    if partition is not None:
-                        _fail_unacknowledged(partition, result)
+        gaps: list[tuple[Partition, AppendResult]] = []
+        for results in self._topics.values():
+            for _, partition, result in results:
+                if partition is None:
+                    continue
+                if result.error_code == _OUT_OF_ORDER:
+                    gaps.append((partition, result))
+                elif self._acks == ALL_REPLICAS:
+                    _fail_unacknowledged(partition, result)
         # A former leader lacks the batches that its successor has stored, so it sees a gap before
         # the next one. If it said so, librdkafka would renumber batches that may be stored, and
         # aiokafka would fail all further records of the partition.
-        gaps = [
-            (partition, result)
-            for results in self._topics.values()
-            for _, partition, result in results
-            if partition is not None and result.error_code == _OUT_OF_ORDER
-        ]
         if gaps:
             partitions = {partition for partition, _ in gaps}
             self._context.confirmations.confirm(partitions, partial(self._confirmed, gaps))
@@ -385,15 +338,12 @@ def _fail_unacknowledged(partition: Partition, result: AppendResult) -> None:
     """Set an error in the result of a batch that not all in-sync replicas have acknowledged."""
     if result.error_code:
         return
-    match partition.acks_outcome(result):
-        case ErrorCode.NONE:
-            pass
-        case None:
-            result.fail(
-                ErrorCode.REQUEST_TIMED_OUT, "the batch was written, but not acknowledged in time"
-            )
-        case error:
-            result.fail(error, error.message)
+    outcome = partition.acks_outcome(result)
+    if outcome is None:
+        message = "the batch was written, but not acknowledged in time"
+        result.fail(ErrorCode.REQUEST_TIMED_OUT, message)
+    elif outcome:
+        result.fail(outcome, outcome.message)
 
 
 def _partition_response(

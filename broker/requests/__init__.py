@@ -9,6 +9,7 @@ authorizer      decides with the ACLs whether a principal may perform an operati
 limited_access  the decisions for one session, and the log of denials
 error_response  the response to a request that fails before its handler
 exchange        the request in progress, its session and its response
+slicing         lets a request with many partitions pause for other clients
 context         the parts of the broker that handlers use
 coordinators    creates the coordinators and the share leader at their first use
 topic_creation  the topics that a broker creates by itself

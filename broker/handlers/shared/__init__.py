@@ -16,7 +16,7 @@ follower_fetch        the Fetch requests of followers
 repair_fetch          the Fetch requests of damaged replicas
 implicit_fetch        a fast path for the idle partitions of a Fetch request without a session
 fetch_responses       the parts of a Fetch response that consumers and followers share
-produce_batches       copies the batches of a produce request that has to wait
+produce_pauses        when a Produce request may pause, and how it keeps its batches meanwhile
 produce_shortcut      a fast path for Produce requests that resemble the previous one
 produce_transaction   Produce requests that begin a transaction in a partition
 """

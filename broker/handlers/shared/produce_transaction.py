@@ -31,7 +31,7 @@ from ...requests.exchange import Exchange
 from ...transaction.markers import Results
 from ...transaction.participation import Participation
 from ...transaction.transaction import ProducerEpoch
-from .produce_batches import copy_batches
+from .produce_pauses import copy_batches
 from .topics import find_replica, find_topic
 
 FIRST_VERSION_THAT_ADDS = 12
