@@ -110,7 +110,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def _handle_frames(self, frames: Iterator[memoryview]) -> None:
         """Handle requests, write the batches that they have staged, and send the responses."""
-        timeouts, context = self._timeouts, self._scheduler.context
+        timeouts = self._timeouts
         self._scheduler.begin_event()
         self.flow.begin_event()
         is_first = True
@@ -120,14 +120,7 @@ class Connection(asyncio.BufferedProtocol):
                     self._receiver.put_back()
                     continue
                 is_first, timeouts.frame_started_at = False, None
-                shortcut = self._shortcuts and self._shortcuts.find(frame)
-                if shortcut is None:
-                    self._handle_request(frame)
-                    continue
-                exchange = Exchange(self, shortcut.route, REQUEST_START.unpack_from(frame)[2])
-                self.flow.begin(exchange)
-                self._dispatcher.dispatch(exchange, shortcut.request, shortcut.handle, context)
-                shortcut.data.records = None  # They would keep the frame's buffer in memory.
+                self._handle_request(frame)
         except ProtocolError as error:
             self.fail(str(error))
         except Exception as error:  # noqa: BLE001 - it closes only this connection
@@ -140,30 +133,45 @@ class Connection(asyncio.BufferedProtocol):
         self.flow.check()
 
     def _handle_request(self, frame: memoryview) -> None:
-        """Find the route of a request, decode it, and dispatch it; or hold it for a turn."""
-        api_key, version, correlation_id = start = decode_request_start(frame)
-        route, size_bytes = self._dispatcher.find_route(api_key, version), len(frame)
+        """Recognize or decode a request, and dispatch it; or hold it for a turn."""
+        shortcut = self._shortcuts and self._shortcuts.find(frame)
+        if shortcut is not None:
+            route, request, handle = shortcut.route, shortcut.request, shortcut.handle
+        elif decoded := self._decode(frame):
+            route, request = decoded
+            handle = route.handle
+        else:
+            return
+        _, _, correlation_id = REQUEST_START.unpack_from(frame)
+        exchange = Exchange(self, route, correlation_id)
+        self.flow.begin(exchange)
+        if len(frame) > SMALL_REQUEST_BYTES:
+            exchange.memory_bytes = len(frame) * route.api.scheduling.memory_factor
+        self._dispatcher.dispatch(exchange, request, handle, self._scheduler.context)
+        if shortcut is not None:
+            shortcut.data.records = None  # They would keep the frame's buffer in memory.
+
+    def _decode(self, frame: memoryview) -> tuple[Route, Any] | None:
+        """Return the route and the request; None if it is held, refused or already answered."""
+        start = decode_request_start(frame)
+        route = self._dispatcher.find_route(start.api_key, start.api_version)
         if route is None:
             self._handle_unsupported(frame, start)
-            return
+            return None
         scheduling = route.api.scheduling
-        if size_bytes > scheduling.at_once_bytes and not self.flow.has_turn:
+        if len(frame) > scheduling.at_once_bytes and not self.flow.has_turn:
             self._receiver.put_back()
-            return
+            return None
         try:
             self.session.client_id, position = decode_client_id(frame, route.has_flexible_request)
             request, _ = route.decode(frame, position)
         except (ProtocolError, struct_error, IndexError) as error:
-            raise _located(error, start, size_bytes) from error
+            raise _located(error, start, len(frame)) from error
         if self._on_first_request is not None and not self._identify(self._on_first_request):
-            return
-        exchange = Exchange(self, route, correlation_id)
-        self.flow.begin(exchange)
-        if size_bytes > SMALL_REQUEST_BYTES:
-            exchange.memory_bytes = size_bytes * scheduling.memory_factor
-        self._dispatcher.dispatch(exchange, request, route.handle, self._scheduler.context)
+            return None
         if scheduling is RECORDS:
             self._remember_produce(frame, request, route)
+        return route, request
 
     def _identify(self, on_first_request: Callable[["Connection"], bool]) -> bool:
         """Tell a node from a client; return whether the server keeps the connection."""

@@ -9,7 +9,6 @@ import asyncio
 import logging
 import math
 import re
-from collections.abc import Iterator
 from typing import Any, Final, cast
 
 from ...protocol.api import ApiKey, api_name
@@ -140,11 +139,6 @@ class SecureConnection(Connection):
         """
         buffer = self._receiver.get_buffer()
         return buffer[:EARLY_READ_BYTES] if self._is_stranger else buffer
-
-    def _handle_frames(self, frames: Iterator[memoryview]) -> None:
-        if not self._is_authenticated:
-            self._shortcuts = None  # Repeated produce requests bypass `_handle_request`.
-        super()._handle_frames(frames)
 
     def _handle_request(self, frame: memoryview) -> None:
         if self._is_authenticated:
