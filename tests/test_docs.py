@@ -357,6 +357,13 @@ def test_documents_print_what_the_code_says(document: Path):
         assert part[3] == f"{expected}\n", f"{part[2]}: run `python -m tests.test_docs`"
 
 
+@pytest.mark.parametrize("path", [produce_path, fetch_path, replicated_write_path, job_path])
+def test_a_first_request_takes_the_steps_of_the_tour_except_for_the_shortcut(path: Any):
+    tour = (ROOT / "docs/architecture.md").read_text()
+    others = [row for row in path(earlier=0).splitlines() if row not in tour]
+    assert [row for row in others if "`broker/handlers/produce.py::" not in row] == []
+
+
 def test_everything_that_can_be_printed_is_in_a_document():
     text = "".join(document.read_text() for document in DOCUMENTS)
     printed = {part[2] for part in PRINTED_PART.finditer(text)}

@@ -4,6 +4,8 @@ Each path is a list of steps, which chooses how much detail a reader gets. A sce
 code while `sys.setprofile` watches its calls, and fails unless the steps run in this order and in
 these processes. The files and the descriptions in the tables come from the functions that ran.
 
+A scenario is watched from its hundredth request on: a connection's first one is not typical.
+
 A step is named `Class.method` or `module.function`, without folders, so it survives a move.
 """
 
@@ -30,6 +32,12 @@ from ..sim.three_nodes import ThreeNodes
 
 ROOT = Path(__file__).parents[2].resolve()
 CLIENT_HOST = "127.0.2.1"
+EARLIER_REQUESTS = 99
+WITHOUT_SHORTCUT = {
+    "Shortcut.handle": "produce.handle",
+    "ShortcutWait.finish": "ProduceWait.finish",
+}
+"""The steps of the produce shortcut, and those that a first request takes in their place."""
 
 Step = tuple[str, str]
 """The role of a process, "" for any; and the name of a function."""
@@ -45,7 +53,7 @@ PRODUCE = steps(
     "Connection.buffer_updated",
     "Connection._handle_request",
     "Dispatcher.dispatch",
-    "produce.handle",
+    "Shortcut.handle",
     "appending.append",
     "Scheduler.end_event",
     "ReplicaManager.settle",
@@ -53,7 +61,7 @@ PRODUCE = steps(
     "Purgatory.park",
     "Files.flush",
     "Log.flushed",
-    "ProduceWait.finish",
+    "ShortcutWait.finish",
     "Connection.send_responses",
 )
 FETCH = steps("", "fetch.handle", "PartitionReader.read", "Log.read", "Connection.send_responses")
@@ -62,7 +70,7 @@ REPLICATED_WRITE = [
     *steps("follower", "following.append_as_follower", "ReplicaManager.flush"),
     *steps("follower", "LeaderFetcher._next_request"),
     *steps("leader", "leading.follower_fetched", "Partition.advance_high_watermark"),
-    *steps("leader", "ProduceWait.finish"),
+    *steps("leader", "ShortcutWait.finish"),
 ]
 FAILOVER = [
     *steps("controller", "Liveness.connection_closed", "Liveness.tick"),
@@ -73,7 +81,7 @@ FAILOVER = [
 ]
 JOB = [
     *steps("application", "Job.create", "Sender.send", "Producer.send"),
-    *steps("broker", "produce.handle", "Window.acquire"),
+    *steps("broker", "Shortcut.handle", "Window.acquire"),
     *steps("worker", "Dispatcher.dispatch", "Job.parse", "Queue.call"),
     *steps("broker", "Window.acknowledge", "ShareShard.begin_write"),
     *steps("worker", "Upkeep.delete_finished"),
@@ -81,10 +89,12 @@ JOB = [
 
 
 class Recording:
-    """The calls that match a list of steps."""
+    """The calls that match a list of steps, after `earlier` requests of the same kind."""
 
-    def __init__(self, wanted: Sequence[Step]) -> None:
-        self._wanted = wanted
+    def __init__(self, wanted: Sequence[Step], earlier: int) -> None:
+        replaced = {} if earlier else WITHOUT_SHORTCUT
+        self.earlier = earlier
+        self._wanted = [(role, replaced.get(name, name)) for role, name in wanted]
         self._functions: list[Callable[..., Any]] = []
         self._hosts: Mapping[str, str] = {}
 
@@ -127,59 +137,63 @@ class Recording:
         return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
 
-def produce_path() -> str:
+def produce_path(earlier: int = EARLIER_REQUESTS) -> str:
     """Return the table for a produce request with acks=all."""
-    return asyncio.run(_write_and_read())[0].table()
+    return asyncio.run(_write_and_read(earlier))[0].table()
 
 
-def fetch_path() -> str:
+def fetch_path(earlier: int = EARLIER_REQUESTS) -> str:
     """Return the table for a fetch request."""
-    return asyncio.run(_write_and_read())[1].table()
+    return asyncio.run(_write_and_read(earlier))[1].table()
 
 
-async def _write_and_read() -> tuple[Recording, Recording]:
+async def _write_and_read(earlier: int) -> tuple[Recording, Recording]:
     """Use a real node: the simulator replaces its sockets and its threads."""
-    produced, fetched = Recording(PRODUCE), Recording(FETCH)
+    produced, fetched = Recording(PRODUCE, earlier), Recording(FETCH, earlier)
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as directory:
         async with serving(Path(directory)) as node:
             await node.create("orders")
             client = await node.connect()
-            with produced.watching():
-                await client.call(produce_request("orders", batch_of(b"apples")), 9)
-            with fetched.watching():
-                await client.call(fetch_request("orders", 0), 12)
+            produce, fetch = produce_request("orders", batch_of()), fetch_request("orders", 0)
+            for recording, request, version in (produced, produce, 9), (fetched, fetch, 12):
+                for _ in range(earlier):
+                    await client.call(request, version)
+                with recording.watching():
+                    await client.call(request, version)
     return produced, fetched
 
 
-def replicated_write_path() -> str:
+def replicated_write_path(earlier: int = EARLIER_REQUESTS) -> str:
     """Return the table for a record with acks=all and two replicas."""
-    return _simulated(REPLICATED_WRITE, _write)
+    return _simulated(REPLICATED_WRITE, _write, earlier)
 
 
 async def _write(cluster: ThreeNodes, recording: Recording) -> None:
     leader, follower = await _create_orders(cluster, replicas=2)
     hosts = _hosts(cluster, {"leader": leader, "follower": follower})
+    await _send(cluster, recording.earlier)
+    await cluster.checks(1)  # Until the follower's fetch request waits again.
     with recording.watching(hosts):
         await cluster.producer.send_and_wait("orders", b"apples")
 
 
-def failover_path() -> str:
+def failover_path(earlier: int = EARLIER_REQUESTS) -> str:
     """Return the table for a leader that is killed while a producer writes."""
-    return _simulated(FAILOVER, _fail_over)
+    return _simulated(FAILOVER, _fail_over, earlier)
 
 
 async def _fail_over(cluster: ThreeNodes, recording: Recording) -> None:
     leader, successor, controller = await _create_orders(cluster, replicas=3)
-    await cluster.producer.send_and_wait("orders", b"apples")
+    await _send(cluster, max(recording.earlier, 1))
     hosts = _hosts(cluster, {"controller": controller, "new leader": successor})
     with recording.watching(hosts | {"producer": CLIENT_HOST}):
         cluster.machine(leader).kill()
         await cluster.producer.send_and_wait("orders", b"pears")
 
 
-def job_path() -> str:
+def job_path(earlier: int = EARLIER_REQUESTS) -> str:
     """Return the table for a job of a queue, from its creation to its deletion."""
-    return _simulated(JOB, _run_job)
+    return _simulated(JOB, _run_job, earlier)
 
 
 async def _run_job(cluster: ThreeNodes, recording: Recording) -> None:
@@ -191,17 +205,23 @@ async def _run_job(cluster: ThreeNodes, recording: Recording) -> None:
     # `enqueue` would run the sender in another thread, outside the simulated network.
     sender = Sender(mail._cluster, mail._topic, timeout_s=30, is_share=True)
     hosts = {"application": CLIENT_HOST, "worker": CLIENT_HOST}
-    with patch("time.time", lambda: cluster.now_ms / 1000), recording.watching(hosts):
-        await sender.send([welcome.job(7)])
-        await sender.close()
-        async with QueueWorker(mail) as worker:
-            await worker.run(until=lambda statistics: statistics.done == 1)
+    with patch("time.time", lambda: cluster.now_ms / 1000):
+        for number in range(recording.earlier):
+            await sender.send([welcome.job(number)])
+        with recording.watching(hosts):
+            await sender.send([welcome.job(7)])
+            await sender.close()
+            async with QueueWorker(mail) as worker:
+                await worker.run(until=lambda statistics: statistics.done > recording.earlier)
 
 
 def _simulated(
-    wanted: Sequence[Step], scenario: Callable[[ThreeNodes, Recording], Awaitable[None]]
+    wanted: Sequence[Step],
+    scenario: Callable[[ThreeNodes, Recording], Awaitable[None]],
+    earlier: int,
 ) -> str:
-    recording, cluster, previous = Recording(wanted), ThreeNodes(), logging.root.manager.disable
+    recording, cluster = Recording(wanted, earlier), ThreeNodes()
+    previous = logging.root.manager.disable
     logging.disable(logging.ERROR)  # The scenarios cause failures.
     try:
         cluster.run(lambda _: scenario(cluster, recording))
@@ -219,6 +239,11 @@ async def _create_orders(cluster: ThreeNodes, replicas: int) -> list[int]:
     await cluster.admin.create_topics([NewTopic("orders", replica_assignments={0: nodes})])
     await cluster.checks(1)  # Until the fetch requests of the followers wait at the leader.
     return nodes
+
+
+async def _send(cluster: ThreeNodes, requests: int) -> None:
+    for _ in range(requests):
+        await cluster.producer.send_and_wait("orders", b"apples")
 
 
 def _hosts(cluster: ThreeNodes, nodes: Mapping[str, int]) -> dict[str, str]:

@@ -150,7 +150,7 @@ class Shortcut:
         return True
 
     def handle(self, exchange: Exchange, request: ProduceRequest, context: Context) -> None:
-        """Check and stage the batch, as `produce.py::handle` does."""
+        """Pass the batch to its partition, and respond when it is acknowledged."""
         replicas, partition = context.replicas, self._partition
         batch: Any = self.data.records
         result = replicas.append(partition, batch, context.clock.now_ms(), self.acks)
