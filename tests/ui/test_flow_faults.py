@@ -130,6 +130,9 @@ def test_the_sentence_for_screen_readers_follows_the_language(flow):
 def test_each_quick_click_on_a_setting_is_a_step(flow):
     flow.page.get_by_label("Send more records").click(click_count=3)
     flow.until_text(".producer", "200 records a second")
+    flow.request("POST", "/api/flow/rate", {"rate": 0})
+    flow.request("POST", "/api/flow/rate", {"step": -1})  # one click too many
+    assert flow.request("GET", "/api/flow")["run"]["rate"] == 0
 
 
 def test_a_producer_that_is_held_back_says_so(flow, monkeypatch):

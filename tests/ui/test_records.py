@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from minikafka import AdminClient, NewTopic, Producer
+from minikafka import AdminClient, NewTopic, Producer, TopicPartition
 from minikafka.protocol.api.produce import (
     ProduceRequest,
     ProduceRequestPartition,
@@ -268,6 +268,25 @@ async def test_a_page_marks_the_records_of_an_open_transaction(page, shared_brok
         assert texts(found) == ["old", "open"]
         assert [each.get("transaction") for each in found["messages"]] == [None, "open"]
         assert texts(await page.get(TOPIC.format("pending") + "?filter=ope")) == ["open"]
+
+
+async def test_a_record_that_is_deleted_during_the_read_is_not_called_aborted(
+    page, shared_broker, monkeypatch
+):
+    async def delete_first(*arguments):
+        async with AdminClient(**shared_broker.client_options) as admin:
+            await admin.delete_records({TopicPartition("expiring", 0): 1})
+        return await mark(*arguments)
+
+    await fill(shared_broker, "expiring", [])
+    options = {"bootstrap_servers": shared_broker.bootstrap_servers, "transactional_id": "expiring"}
+    async with Producer(**options) as producer, producer.transaction():
+        await producer.send_many("expiring", [b"deleted", b"kept"])
+    mark = records.RecordReader._mark_uncommitted
+    monkeypatch.setattr(records.RecordReader, "_mark_uncommitted", delete_first)
+    found = await page.get(TOPIC.format("expiring"))
+    assert (texts(found), found["problem"]) == (["deleted", "kept"], None)
+    assert "aborted" not in [each.get("transaction") for each in found["messages"]]
 
 
 async def test_new_records_arrive_as_events(page, shared_broker):

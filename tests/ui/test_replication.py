@@ -301,6 +301,17 @@ def test_an_unclean_election_promises_nothing(live, last_known_isr):
     ]
 
 
+def test_a_stopped_leader_removes_its_unacknowledged_records_only_after_its_start(live):
+    before = REPORT | {"isr": [1, 2], "down": [1], "watermark": 4}
+    elected = {"leader": 2, "epoch": 1, "epochs": [[0, 0], [1, 4]], "isr": [2]}
+    elected |= {"ends": {"1": 4, "2": 4}, "flushed": 4}
+    stopped = " ".join(live.page.evaluate(STEPS, [before, elected])["sentences"])
+    assert "A producer with acks=all has no response for them" in stopped
+    assert "removed" not in stopped
+    *_, last = live.page.evaluate(STEPS, [before, elected, elected | {"down": []}])["sentences"]
+    assert last.startswith("Node 1 has removed records 4 to 8")
+
+
 def test_without_reported_epochs_no_record_is_called_lost(live):
     """Apache Kafka reports none, and the page also does without them while its stream is broken."""
     whole = REPORT | {"isr": [1, 2], "ends": {"1": 9, "2": 7}, "watermark": 7}

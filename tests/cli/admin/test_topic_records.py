@@ -69,6 +69,13 @@ def test_dead_letters_can_be_deleted_but_no_state(on_broker, shared_broker, name
     assert (outcome.status, left) == ((1, 1) if is_kept else (0, 0))
 
 
+def test_a_compacted_topic_is_emptied_if_its_policy_also_deletes(on_broker, shared_broker):
+    shared_broker.create_topic("both-policies", configs={"cleanup.policy": "compact,delete"})
+    shared_broker.produce("both-policies", "a", key="k")
+    assert on_broker("topic", "delete-records", "both-policies", "--before", "end").status == 0
+    assert shared_broker.records("both-policies") == []
+
+
 def test_a_resend_log_is_deleted_only_with_its_dead_letters(on_broker, shared_broker):
     names = "kept.dead.resend-log", "kept.dead"
     for name in names:
