@@ -24,7 +24,7 @@ from minikafka.sync import AdminClient, Producer
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
-from .support import effort, tiers
+from .support import effort, invariants, tiers
 
 DEFAULT_LEVELS = {"": logging.WARNING, "minikafka": 0, "minikafka.client": 0}
 
@@ -43,6 +43,7 @@ def pytest_configure(config: pytest.Config) -> None:
     effort.register_profiles()
     settings.load_profile("long" if config.getoption("long") else "short")
     config.pluginmanager.register(tiers)
+    config.pluginmanager.register(invariants)
     signal.signal(signal.SIGINT, signal.default_int_handler)
     raise_descriptor_limit()  # Nodes also run in this process, and macOS starts with 256.
 

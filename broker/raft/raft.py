@@ -70,9 +70,10 @@ If a write fails because the disk is full, it has not happened (`write_failed`):
 a vote is not granted, and a follower fetches again later. If it fails for another reason, the node
 exits.
 
-Invariants, in addition to those of the Raft paper:
+Invariants, in addition to those that the transitions check with `violated`:
 
-- Records below the high watermark are never truncated (RaftError).
+- Records below the high watermark are never truncated (RaftError). The recovery of a quorum breaks
+  this on purpose, so a node that has the lost records stops.
 - A vote belongs to a node with its disk, which the log names (see `voters`). Only candidates and
   leaders check this, when they count. The node that responds may lack the latest change.
 
@@ -93,6 +94,7 @@ from enum import Enum
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from ..runtime.invariants import violated
 from .election import Election
 from .fetching import Fetching
 from .leader import FetchProgress, Leader
@@ -350,6 +352,10 @@ class Raft:
         return end.offset > 0 or self._may_create_cluster
 
     def _save_vote(self, vote: Vote, then: Continuation) -> list[Effect]:
+        is_free = self.vote.candidate in (None, vote.candidate)
+        if vote.epoch < self.epoch or (vote.epoch == self.epoch and not is_free):
+            violated("a voter never takes back an epoch or a vote", f"{vote} after {self.vote}")
+
         # A vote counts only once it is on disk. A node that forgot it in a crash could vote twice
         # in one epoch, and the epoch could have two leaders (Raft, figure 2).
         def saved(now_ms: int) -> list[Effect]:
@@ -517,6 +523,9 @@ class Raft:
         return []
 
     def _become_leader(self, now_ms: int) -> list[Effect]:
+        if self.vote.candidate != self.me or self.log.end.epoch >= self.epoch:
+            details = f"{self.vote}, and the log ends at {self.log.end}"
+            violated("a controller leads only in a new epoch, with its own vote", details)
         self.state = State.LEADER
         self._election.forget_votes()
         self._fetching.outdate()
@@ -684,6 +693,10 @@ class Raft:
         return effects
 
     def _become_follower(self, leader_id: int, now_ms: int) -> None:
+        # The recovery of a quorum is no exception: it begins an epoch that no node has used.
+        if self.leader_id not in (NO_NODE, leader_id):
+            details = f"nodes {self.leader_id} and {leader_id} lead in epoch {self.epoch}"
+            violated("an epoch of the quorum has one leader", details)
         self.state = State.FOLLOWER
         self._election.forget_votes()
         self.leader_id = self._fetching.next_target = leader_id

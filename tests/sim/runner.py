@@ -19,6 +19,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
+from minikafka.broker.runtime import invariants
+
 from ..support.checkout import ROOT
 from .process import PROCESS
 
@@ -118,6 +120,10 @@ def _run(run_seed: RunSeed, options: Namespace, seed: int) -> tuple[int, Outcome
         outcome = run_seed(seed, options)
     except Exception:  # noqa: BLE001 - the search continues with the next seed
         outcome = Outcome([traceback.format_exc(-3)], "failed")
+    if invariants.violations:
+        broken = [f"{name}: {details}" for name, details in invariants.violations.items()]
+        outcome = outcome._replace(violations=[*broken, *outcome.violations])
+        invariants.violations.clear()
     gc.collect()
     return seed, outcome, time.process_time() - began_s
 

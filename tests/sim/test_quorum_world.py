@@ -3,6 +3,7 @@
 from minikafka.broker.raft.raft import Raft
 
 from ..support import effort
+from ..support.invariants import take_violations
 from .quorum_world import QuorumWorld
 
 SEEDS = effort.rounds("MINIKAFKA_QUORUM_SEEDS", 3)
@@ -33,3 +34,4 @@ def test_accepting_half_of_the_voters_as_a_majority_is_detected(monkeypatch):
     half = property(lambda raft: max(len(raft.voters) // 2, 1))
     monkeypatch.setattr(Raft, "_majority", half)
     assert any("same:" in violation for violation in QuorumWorld(1).run())
+    take_violations()  # The nodes may notice it too.

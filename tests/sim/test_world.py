@@ -10,6 +10,7 @@ import sys
 
 from ..support import effort
 from ..support.checkout import ROOT
+from ..support.invariants import take_violations
 from ..support.waiting import SEARCH_TIMEOUT_S
 from .search import stored_seeds
 from .setup import Setup
@@ -63,6 +64,7 @@ def test_records_lost_by_a_power_failure_without_flushes_are_detected():
     setup = Setup(1, flush="os", faults=("power",), safety_s=10.0, readers=0, members=0)
     found = run_seed(setup).violations
     assert any(each.startswith("lost:") for each in found), found
+    take_violations()  # The nodes may notice it too.
 
 
 def test_the_stored_seeds_can_be_read():

@@ -12,6 +12,7 @@ from minikafka.protocol.errors import ErrorCode
 
 from ...sim.crash import Way
 from ...sim.faults import ANY, EIO, ENOSPC, NO_FAULT, Fault
+from ...support.invariants import take_violations
 from .replica_world import World
 
 VALUES = [b"a", b"b", b"c", b"d", b"e", b"f"]
@@ -153,6 +154,8 @@ def test_records_of_an_epoch_that_the_cluster_has_forgotten_are_kept(
     world.fetch(2, rounds=3)
     assert world.values(2) == world.values(1)
     assert kept_values(world) == kept
+    # A real node forgets an epoch only in a restart, which this test leaves out.
+    assert list(take_violations()) == ["leader epochs only rise, and each has one leader"]
 
 
 @pytest.mark.parametrize("start_offset", [1, 100])

@@ -11,6 +11,7 @@ from minikafka.protocol.batch import _HEADER, read_header
 
 from ...damage.ledger import batches_from
 from ...damage.steps import flipped
+from ...support.invariants import take_violations
 from .replica_world import WALL_MS, World
 
 
@@ -66,6 +67,8 @@ def test_an_epoch_that_is_lowered_to_the_one_before_hides_no_divergence(world: W
     elect(world, 3, epoch=2)
     world.fetch(2, rounds=3)
     assert world.values(2) == world.values(3) == {0: b"a", 1: b"b"}
+    # The controller does not know of `elect`, so the restart takes the other brokers back.
+    assert list(take_violations()) == ["leader epochs only rise, and each has one leader"]
 
 
 def test_a_batch_of_the_leaders_epoch_is_removed_before_the_leader_writes_its_own(
