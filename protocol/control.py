@@ -25,8 +25,6 @@ Nodes also send these requests; those below the line only to the active controll
     ReportFaults        ->  Done                 give up damaged or full replicas
     ReserveProducerIds  ->  ReservedProducerIds
     AutoCreateTopics    ->  Done                 create topics that clients or coordinators need
-    CreateOffsetsTopic  ->  Done                 the same, from the previous release
-    CreateTransactionsTopic  ->  Done            the same, from the previous release
     Forward             ->  Forwarded            a client's request that changes the cluster
 
 `control_frame` defines their encoding. Clients may send only the first eight, which change nothing.
@@ -424,7 +422,6 @@ class RegisterBroker:
     other brokers, and for the clients of each listener that is not in `listeners`.
     `previous_epoch`: the epoch of the last process with this data directory, if it stopped cleanly
     (KIP-966). `directory_id` shows whether the disk is that of the last registration.
-    `control_host` and `control_port` are not read, but the previous release requires them.
     """
 
     broker_id: int
@@ -440,8 +437,6 @@ class RegisterBroker:
     """Whether its last run has crashed: it would not notice that the end of a log is cut off."""
     restored_epoch: int = 0
     """If its directory is marked as restored, the leader epoch that new partitions need."""
-    control_host: str = later_field("")
-    control_port: int = later_field(0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -456,16 +451,13 @@ class Heartbeat:
     """A broker is alive and has applied the metadata log up to `metadata_offset`.
 
     `wants_to_leave` requests a controlled shutdown. `time_ms` is the system's clock of the broker,
-    and `max_replicas` what its limit of open files allows. `features` and `directory_id` are not
-    read, but a controller of the previous release stores them in place of the registered ones.
+    and `max_replicas` what its limit of open files allows.
     """
 
     broker_id: int
     epoch: int
     metadata_offset: int
     wants_to_leave: bool
-    features: tuple[SupportedFeature, ...] = later_field(())
-    directory_id: str = later_field("")
     time_ms: int | None = None
     max_replicas: int | None = None
 
@@ -637,16 +629,6 @@ class ReservedProducerIds:
 
 
 @dataclass(frozen=True, slots=True)
-class CreateOffsetsTopic:
-    """Create `__consumer_offsets`, because a client looks for the coordinator of a group."""
-
-
-@dataclass(frozen=True, slots=True)
-class CreateTransactionsTopic:
-    """Create `__transaction_state`, because a client looks for the coordinator of transactions."""
-
-
-@dataclass(frozen=True, slots=True)
 class AutoCreateTopics:
     """Create missing topics that clients use; sent only if the broker may create topics."""
 
@@ -711,8 +693,7 @@ NODE_REQUESTS: Final[Known] = {
     for each in (
         *(Hello, Proof, WhoVotes, ReadBatches),
         *(RegisterBroker, Heartbeat, AlterPartition, ReportLogEnds, ReportFaults),
-        *(ReserveProducerIds, CreateOffsetsTopic, CreateTransactionsTopic, AutoCreateTopics),
-        Forward,
+        *(ReserveProducerIds, AutoCreateTopics, Forward),
     )
 }
 """Requests between nodes; those that change anything are handled only by the active controller."""

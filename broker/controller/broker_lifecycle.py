@@ -11,8 +11,6 @@
     ReserveProducerIds       reserve_producer_ids                          ReservedProducerIds
     AutoCreateTopics         create_topic or create_internal_topic,        Done
                              for each that does not exist
-    CreateOffsetsTopic,      the same, for brokers of the previous         Done
-    CreateTransactionsTopic  release
     (session expired)        change_broker_state
     (every five minutes)     balance
 
@@ -31,8 +29,6 @@ from ...hosting.addresses import format_address
 from ...protocol.control import (
     AlterPartition,
     AutoCreateTopics,
-    CreateOffsetsTopic,
-    CreateTransactionsTopic,
     Done,
     Heartbeat,
     Refused,
@@ -44,7 +40,7 @@ from ...protocol.control import (
     ReserveProducerIds,
 )
 from ...protocol.errors import ErrorCode
-from ..coordinator.registry import INTERNAL_TOPICS, OFFSETS_TOPIC, TRANSACTIONS_TOPIC
+from ..coordinator.registry import INTERNAL_TOPICS
 from ..metadata.image import BrokerImage, Image
 from ..metadata.live_config import LiveConfig
 from ..metadata.records import (
@@ -109,8 +105,6 @@ class BrokerLifecycle:
             ReportLogEnds: self._take_log_ends,
             ReportFaults: self._take_faults,
             ReserveProducerIds: self._reserve_producer_ids,
-            CreateOffsetsTopic: self._create_offsets_topic,
-            CreateTransactionsTopic: self._create_transactions_topic,
             AutoCreateTopics: self._create_topics,
         }
         controller.on_activated.append(self.begin)
@@ -269,16 +263,6 @@ class BrokerLifecycle:
 
         result = await self._controller.submit(command)
         return _response(result, lambda first: ReservedProducerIds(first, PRODUCER_IDS_PER_BLOCK))
-
-    async def _create_offsets_topic(self, request: CreateOffsetsTopic, connection: Any) -> Any:
-        del request, connection
-        return await self._create_topic(OFFSETS_TOPIC)
-
-    async def _create_transactions_topic(
-        self, request: CreateTransactionsTopic, connection: Any
-    ) -> Any:
-        del request, connection
-        return await self._create_topic(TRANSACTIONS_TOPIC)
 
     async def _create_topics(self, request: AutoCreateTopics, connection: Any) -> Any:
         del connection

@@ -259,8 +259,6 @@ class BrokerSession:
             self.epoch,
             applied,
             self._is_leaving,
-            self._registration.features,
-            self._registration.directory_id,
             reading.time_ms if reading else None,
             self._max_replicas,
         )

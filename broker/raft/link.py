@@ -22,7 +22,6 @@ given up long before such a timeout.
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterator
-from math import inf
 from random import Random
 from typing import Any, TypeVar
 
@@ -100,8 +99,6 @@ class Link:
         """The handshake and the exchange of the latest request, for `close` to cancel."""
         self._silent_s = self._unheard_s = 0.0
         """The time since the last part of a response, and since that or the last keep-alive."""
-        self._lacks_keep_alives = False
-        """Whether the connection leads to a node of the previous release, which sends none."""
         self._connection: ControlConnection | None = None
         self._voters = Voters(0, ())
         self._used_s = 0.0
@@ -165,7 +162,7 @@ class Link:
                 self._work = asyncio.ensure_future(work())
                 return await wait_in_steps(self._work, self._steps_s(limit_s))
         except TimeoutError:
-            limit_s = min(limit_s, self._max_unheard_s)
+            limit_s = min(limit_s, self._dead_after_s)
             raise NoAnswerInTime(f"{self} did not answer {name} within {limit_s:g} s") from None
         except asyncio.CancelledError:
             if (caller := asyncio.current_task()) is not None and caller.cancelling():
@@ -174,14 +171,10 @@ class Link:
 
     def _steps_s(self, limit_s: float) -> Iterator[float]:
         self._restart_silence()
-        while self._silent_s < limit_s and self._unheard_s < self._max_unheard_s:
+        while self._silent_s < limit_s and self._unheard_s < self._dead_after_s:
             yield SILENCE_STEP_S
             self._silent_s += SILENCE_STEP_S
             self._unheard_s += SILENCE_STEP_S
-
-    @property
-    def _max_unheard_s(self) -> float:
-        return inf if self._lacks_keep_alives else self._dead_after_s
 
     def _restart_silence(self) -> None:
         self._silent_s = self._unheard_s = 0.0
@@ -206,7 +199,6 @@ class Link:
 
     async def _open(self) -> None:
         self._restart_silence()
-        self._lacks_keep_alives = False
         try:
             self._connection = await self._connector.connect_control(*self._address, CONNECT_MS)
         except (OSError, AuthenticationFailed) as error:
@@ -223,7 +215,6 @@ class Link:
                 log.error("%s", error)
             self._logged_errors[self._address] = str(error)
             raise
-        self._lacks_keep_alives = not self._voters.keep_alive
         self._failures = 0
         self._logged_errors.pop(self._address, None)
 

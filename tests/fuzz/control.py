@@ -148,8 +148,6 @@ SOUND: tuple[dict[str, Any], ...] = (
         "replicas": [[bytes(16), 0, True]],
     },
     {"type": "ReserveProducerIds", "broker_id": 1, "broker_epoch": 0},
-    {"type": "CreateOffsetsTopic"},
-    {"type": "CreateTransactionsTopic"},
     {"type": "AutoCreateTopics", "names": ["made"]},
     {
         "type": "Forward",

@@ -9,7 +9,7 @@ from random import Random
 import pytest
 
 from minikafka.broker.raft.link import ControllerUnavailable, Link
-from minikafka.protocol.control import CreateOffsetsTopic, Done
+from minikafka.protocol.control import AutoCreateTopics, Done
 from minikafka.protocol.node_proof import ClusterSecret
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
@@ -20,6 +20,7 @@ from ..support.waiting import DEADLINE_MS, DEADLINE_S
 SECRET = b"a secret of sixteen bytes and more"
 ATTACK_S = 600
 """Longer than the whole test, which ends the attack: a node that only responds later fails."""
+REQUEST = AutoCreateTopics(("__consumer_offsets",))
 QUESTIONS = 100
 LIMIT_REACHED = "closing the oldest one"
 
@@ -29,7 +30,7 @@ async def answer(link: Link) -> None:
     async with asyncio.timeout(DEADLINE_S):
         while True:
             try:
-                assert isinstance(await link.send_request(CreateOffsetsTopic(), 2000), Done)
+                assert isinstance(await link.send_request(REQUEST, 2000), Done)
                 return
             except ControllerUnavailable:
                 await asyncio.sleep(0.01)
@@ -74,7 +75,7 @@ async def ask_during_attack(node: Broker) -> None:
     cluster_id = old._their_cluster_id
     async with attack(node):
         for _ in range(QUESTIONS):
-            assert isinstance(await old.send_request(CreateOffsetsTopic(), DEADLINE_MS), Done)
+            assert isinstance(await old.send_request(REQUEST, DEADLINE_MS), Done)
             new = link()
             await answer(new)
             new.close()

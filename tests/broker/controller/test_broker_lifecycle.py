@@ -13,8 +13,6 @@ from minikafka.broker.raft.messages import NO_NODE
 from minikafka.protocol.control import (
     AlterPartition,
     AutoCreateTopics,
-    CreateOffsetsTopic,
-    CreateTransactionsTopic,
     Done,
     Heartbeat,
     HeartbeatAnswer,
@@ -184,22 +182,14 @@ async def test_producer_ids_are_for_brokers_that_are_registered(tmp_path: Path) 
 
 async def test_internal_and_wished_for_topics_wait_for_brokers(tmp_path: Path) -> None:
     cluster = await Cluster.begin(tmp_path)
-    for question in (
-        CreateOffsetsTopic(),
-        CreateTransactionsTopic(),
-        AutoCreateTopics(("orders",)),
-    ):
-        assert (await cluster.ask(question)).error == "INVALID_REPLICATION_FACTOR"
+    names = "__consumer_offsets", "__transaction_state", "orders", "news"
+    for name in names:
+        assert (await cluster.ask(AutoCreateTopics((name,)))).error == "INVALID_REPLICATION_FACTOR"
     await cluster.live(2, 3)
-    for question in (
-        CreateOffsetsTopic(),
-        CreateTransactionsTopic(),
-        AutoCreateTopics(("orders", "news")),
-    ):
-        for _ in range(2):  # Whoever is late finds them there.
-            assert await cluster.ask(question) == Done(cluster.controller.committed_offset)
-    internal = {"__consumer_offsets", "__transaction_state"}
-    assert set(cluster.image.topics) == {*internal, "orders", "news"}
+    for _ in range(2):  # Whoever is late finds them there.
+        response = await cluster.ask(AutoCreateTopics(names))
+        assert response == Done(cluster.controller.committed_offset)
+    assert set(cluster.image.topics) == {*names}
     cluster.duties.end()
 
 

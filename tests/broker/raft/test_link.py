@@ -29,7 +29,7 @@ from minikafka.broker.raft.messages import (
 from minikafka.broker.raft.peers import MAX_RAFT_IDLE_S, CannotJoinCluster, Peers, QuorumConfig
 from minikafka.protocol.control import (
     NODE_REQUESTS,
-    CreateOffsetsTopic,
+    AutoCreateTopics,
     Done,
     Heartbeat,
     VoterAddress,
@@ -45,6 +45,7 @@ from ...support.waiting import DEADLINE_MS
 from ..in_process import SteppedLoop, run_stepped
 
 VOTERS = Voters(2, (VoterAddress(1, "h", 1), VoterAddress(2, "h", 2)))
+REQUEST = AutoCreateTopics(("orders",))
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 Answer = Callable[[Any, asyncio.StreamWriter], Awaitable[None]]
 
@@ -101,7 +102,7 @@ async def done(question: Any, writer: asyncio.StreamWriter) -> None:
 
 async def test_questions_share_a_connection_and_wait_for_their_turn() -> None:
     async with linked(done) as (link, far):
-        asked = [link.send_request(CreateOffsetsTopic(), DEADLINE_MS) for _ in range(20)]
+        asked = [link.send_request(REQUEST, DEADLINE_MS) for _ in range(20)]
         assert await asyncio.gather(*asked) == [Done(5)] * 20
         assert far.connected == 1
 
@@ -126,9 +127,9 @@ async def test_an_invalid_response_closes_the_connection(sent: bytes, sentence: 
 
     async with linked(break_off) as (link, far):
         with pytest.raises(ControllerUnavailable, match=sentence):
-            await link.send_request(CreateOffsetsTopic(), DEADLINE_MS)
+            await link.send_request(REQUEST, DEADLINE_MS)
         far.answer = done
-        assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
+        assert await link.send_request(REQUEST, DEADLINE_MS) == Done(5)
         assert far.connected == 2
 
 
@@ -139,11 +140,11 @@ async def test_the_response_to_a_cancelled_request_is_not_taken_for_the_next_one
         asking.cancel()
 
     async with linked(silent) as (link, far):
-        asking = asyncio.create_task(link.send_request(CreateOffsetsTopic(), DEADLINE_MS))
+        asking = asyncio.create_task(link.send_request(REQUEST, DEADLINE_MS))
         await asyncio.wait([asking])
         assert asking.cancelled()
         far.writers[0].write(encode(Done(4), "c"))
-        assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
+        assert await link.send_request(REQUEST, DEADLINE_MS) == Done(5)
 
 
 async def test_a_node_of_another_cluster_gets_no_requests(caplog: pytest.LogCaptureFixture) -> None:
@@ -151,10 +152,10 @@ async def test_a_node_of_another_cluster_gets_no_requests(caplog: pytest.LogCapt
         far.cluster_id = "d"
         for _ in range(3):
             with pytest.raises(ForeignCluster, match="'d'"):
-                await link.send_request(CreateOffsetsTopic(), DEADLINE_MS)
+                await link.send_request(REQUEST, DEADLINE_MS)
         assert len([each for each in caplog.records if "another cluster" in each.message]) == 1
         far.cluster_id = "c"
-        assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
+        assert await link.send_request(REQUEST, DEADLINE_MS) == Done(5)
 
 
 def test_an_idle_connection_is_replaced() -> None:
@@ -162,7 +163,7 @@ def test_an_idle_connection_is_replaced() -> None:
         async with linked(done) as (link, far):
             for elapsed_s, connected in ((0, 1), (MAX_IDLE_S / 2, 1), (MAX_IDLE_S + 1, 2)):
                 loop.advance(elapsed_s)
-                assert await link.send_request(CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
+                assert await link.send_request(REQUEST, DEADLINE_MS) == Done(5)
                 assert far.connected == connected
 
     run_stepped(test)
@@ -176,11 +177,11 @@ def test_attempts_to_connect_back_off_until_one_succeeds() -> None:
                 backoff_s = min(FIRST_BACKOFF_S * 2**failures, LONGEST_BACKOFF_S)
                 began_s = loop.time()
                 with pytest.raises(ForeignCluster):
-                    await link.send_request(CreateOffsetsTopic(), DEADLINE_MS)
+                    await link.send_request(REQUEST, DEADLINE_MS)
                 assert began_s <= link._next_attempt_s - backoff_s <= loop.time()
                 loop.advance(2)
             far.cluster_id = "c"
-            await link.send_request(CreateOffsetsTopic(), DEADLINE_MS)
+            await link.send_request(REQUEST, DEADLINE_MS)
             assert link._failures == 0
 
     run_stepped(test)
@@ -192,19 +193,19 @@ async def test_peers_keep_the_error_of_a_node_until_it_responds() -> None:
         peers = Peers(QuorumConfig(1, voters=voters), lambda: "c", Random(1))
         far.cluster_id = "d"
         with pytest.raises(ForeignCluster):
-            await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS)
+            await peers.send_request(2, REQUEST, DEADLINE_MS)
         assert "no majority of voters 1, 2 is reachable: " in peers.blocked_by(-1)
         assert not peers.blocked_by(2)
         with patch.dict(peers.voters, {3: ("127.0.0.1", 3)}):
             assert "majority" not in peers.blocked_by(-1)
         assert peers.foreign_cluster is None  # One of two is not a majority.
         far.cluster_id = "c"
-        assert await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS) == Done(5)
+        assert await peers.send_request(2, REQUEST, DEADLINE_MS) == Done(5)
         assert not peers.errors
         far.voters = Voters(3, VOTERS.voters)
         peers.close()
         with pytest.raises(ControllerUnavailable, match=r"node 3.*node 2"):
-            await peers.send_request(2, CreateOffsetsTopic(), DEADLINE_MS)
+            await peers.send_request(2, REQUEST, DEADLINE_MS)
         peers.close()
 
 
@@ -276,6 +277,7 @@ class SlowNode:
         self.resolver = SimpleNamespace(prepare=lambda hosts: None)
         self.is_closed = True
         self.link = Link(self, ("h", 2), lambda: "c", lambda _: None, None, Random(1))
+        self.link._dead_after_s = 3600  # This connection sends no keep-alives.
 
     async def connect_control(self, *_: object) -> "SlowNode":
         self.attempts += 1
@@ -300,7 +302,7 @@ def test_a_timeout_limits_each_round_trip_to_a_slow_node(round_trip_s, timeout_m
     async def test() -> None:
         node = SlowNode(round_trip_s)
         for _ in range(3):
-            assert await node.link.send_request(CreateOffsetsTopic(), timeout_ms) == Done(5)
+            assert await node.link.send_request(REQUEST, timeout_ms) == Done(5)
         assert node.attempts == 1
 
     run_simulated(test())
@@ -312,7 +314,7 @@ def test_a_pause_of_the_asking_process_is_not_the_other_nodes_silence() -> None:
         process = loop.new_process("127.0.0.1", "asking")
         await node.link.get_voters(500)
         node.round_trip_s = 11
-        asking = process.create_task(node.link.send_request(CreateOffsetsTopic(), 500))
+        asking = process.create_task(node.link.send_request(REQUEST, 500))
         loop.call_later(0.1, process.block, 10)
         assert await asking == Done(5)
 
@@ -327,10 +329,10 @@ def test_a_silent_connection_is_replaced(was_connected: bool) -> None:
             await node.link.get_voters(500)
         node.round_trip_s = 3600
         with pytest.raises(NoAnswerInTime):
-            await node.link.send_request(CreateOffsetsTopic(), 500)
+            await node.link.send_request(REQUEST, 500)
         assert MIN_SILENCE_S <= asyncio.get_running_loop().time() < 1.2 * MIN_SILENCE_S
         node.round_trip_s = 0
-        assert await node.link.send_request(CreateOffsetsTopic(), 500) == Done(5)
+        assert await node.link.send_request(REQUEST, 500) == Done(5)
         assert node.attempts == 2
 
     run_simulated(test())
@@ -341,10 +343,10 @@ def test_a_request_waits_for_an_earlier_one_only_until_its_own_timeout() -> None
         node = SlowNode(0)
         await node.link.get_voters(500)
         node.round_trip_s = 10
-        earlier = asyncio.create_task(node.link.send_request(CreateOffsetsTopic(), 60_000))
+        earlier = asyncio.create_task(node.link.send_request(REQUEST, 60_000))
         await asyncio.sleep(1)
         with pytest.raises(NoAnswerInTime):
-            await node.link.send_request(CreateOffsetsTopic(), 5000)
+            await node.link.send_request(REQUEST, 5000)
         assert await earlier == Done(5)
 
     run_simulated(test())
