@@ -4,8 +4,8 @@
 (MINIKAFKA_HOSTILE_SECONDS), and prints a line of figures for each. Without that variable some
 seconds of all at once must do. All the while a good client writes and reads twenty times a second.
 The node must live, keep below 256 MiB, answer the good client in less than a second (p99, of the
-long run alone: a test asserts no time), lose none of its records, and give the memory back: a tenth
-more than at the start and 48 MiB are allowed. MINIKAFKA_HOSTILE_KINDS names the attacks to make.
+long run alone: a test asserts no time), lose none of its records, and give the memory back: its
+live objects may grow by 16 MiB. MINIKAFKA_HOSTILE_KINDS names the attacks to make.
 
 Other work on the machine can delay the good client too. So a row above the limit for the p99 is
 repeated once, and only the repetition must keep that limit. A control without an attack comes
@@ -41,6 +41,7 @@ from . import frames
 from .attacker import COMPACTED_TOPIC, DATA_TOPIC, GOOD_TOPIC, OPEN_TOPIC
 from .attacks import ATTACKS
 from .good_client import GoodClient
+from .live_objects import LiveObjects
 from .memory import LIMIT_BYTES, MemoryLimit
 from .peer import Tally
 
@@ -53,13 +54,10 @@ ALL_AT_ONCE = "all at once"
 MIXED = [kind for kind in ATTACKS if kind != "connections"]
 """Too many connections would keep all the others out."""
 P99_LIMIT_S = 1.0
-ALLOWED_GROWTH = 0.1
-ALLOWED_GROWTH_BYTES = 48 << 20
-"""The states of 10,000 producers and the recent events stay, and take 8 MiB. After 10,000
-connections, Python also keeps up to 35 MiB of free blocks for itself: it returns an arena of a
-megabyte only when no object is left in it."""
+ALLOWED_GROWTH_BYTES = 16 << 20
+"""The states of 10,000 producers and the recent events stay, and take 8 MiB."""
 GRACE_S = 300.0
-COLUMNS = "attack connections requests refused closed p50_ms p99_ms worst_ms peak_MiB after_MiB"
+COLUMNS = "attack connections requests refused closed p50_ms p99_ms worst_ms peak_MiB live_MiB"
 
 
 @dataclass(frozen=True)
@@ -98,14 +96,14 @@ class Row:
 class Siege:
     """A node, its good client, and those who attack it."""
 
-    def __init__(self, node: Broker) -> None:
-        self._node = node
+    def __init__(self, node: Broker, objects: LiveObjects) -> None:
+        self._node, self._objects = node, objects
         address = ("127.0.0.1", node.port)
         _prepare(GoodClient(address, OPEN_TOPIC))
         self.client = GoodClient(address, GOOD_TOPIC)
         self.memory = MemoryLimit(node.pid)
-        self.start_bytes = self.memory.resident_bytes()
-        self.allowed_bytes = self.start_bytes * (1 + ALLOWED_GROWTH) + ALLOWED_GROWTH_BYTES
+        self.start_bytes = objects.size_bytes(node.pid)
+        self.allowed_bytes = self.start_bytes + ALLOWED_GROWTH_BYTES
 
     def attack(self, name: str, kinds: list[str], seconds: float) -> Row:
         """Attack for so long, and wait until the node has calmed down."""
@@ -119,21 +117,20 @@ class Siege:
         )
         latencies_s = self.client.take_latencies_s()
         peak_bytes = self.memory.take_peak_bytes()
-        after_bytes = self._calm_bytes()
         exceeded_bytes = self.memory.exceeded_bytes
         assert not exceeded_bytes, f"{name}: killed, {exceeded_bytes} bytes were resident"
         assert not self.client.failure, (name, self.client.failure)
         assert done.returncode == 0, name
         tally = Counter(json.loads(done.stdout))
-        return Row(name, tally, latencies_s, peak_bytes, after_bytes)
+        return Row(name, tally, latencies_s, peak_bytes, self._calm_bytes())
 
     def _calm_bytes(self) -> int:
-        """What is resident once it is back where it may be, or after half a minute."""
+        """The size of the live objects once it is within the limit, or after half a minute."""
         deadline = time.monotonic() + DEADLINE_S
-        while (size := self.memory.resident_bytes()) > self.allowed_bytes:
+        while (size := self._objects.size_bytes(self._node.pid)) > self.allowed_bytes:
             if time.monotonic() > deadline:
                 break
-            time.sleep(0.1)
+            time.sleep(1)
         return size
 
 
@@ -142,9 +139,13 @@ def test_a_node_outlives_every_attack_and_good_clients_hardly_notice(tmp_path, c
         with capsys.disabled():
             print(line, flush=True)
 
-    reserved = ReservedPorts(1)
-    node = Broker(data_dir=tmp_path / "node-1", controller_port=reserved.numbers[0]).start()
-    siege = Siege(node)
+    reserved, objects = ReservedPorts(1), LiveObjects(tmp_path)
+    node = Broker(
+        data_dir=tmp_path / "node-1",
+        controller_port=reserved.numbers[0],
+        environment=objects.environment,
+    ).start()
+    siege = Siege(node, objects)
     try:
         siege.client.start()
         rows = list(_rows(siege, tell))
@@ -163,7 +164,7 @@ def test_a_node_outlives_every_attack_and_good_clients_hardly_notice(tmp_path, c
 
 def _rows(siege: Siege, tell: Callable[[str], None]) -> Iterator[Row]:
     names = COLUMNS.replace("_", "-").split()
-    tell(f"\nseed {SEED}, {SECONDS:.0f} s, {siege.start_bytes >> 20} MiB resident at the start")
+    tell(f"\nseed {SEED}, {SECONDS:.0f} s, {siege.start_bytes >> 20} MiB live at the start")
     tell(f"| {' | '.join(names)} |")
     everything = [NOBODY, *ATTACKS, ALL_AT_ONCE] if SECONDS >= LONG_RUN_S else [ALL_AT_ONCE]
     kinds = KINDS or everything
@@ -181,6 +182,18 @@ def _measure(siege: Siege, kind: str, seconds: float) -> Iterator[Row]:
         yield replace(siege.attack(f"{NOBODY} (control)", [], seconds), is_timed=False)
         row = siege.attack(f"{kind} (repeated)", attacks, seconds)
     yield row
+
+
+@pytest.mark.parametrize("kept", ["bytes(20 << 20)", "[[each] for each in range(250_000)]"])
+def test_a_leak_of_one_large_object_or_of_many_small_ones_is_measured(tmp_path, kept):
+    objects = LiveObjects(tmp_path)
+    program = f"import time; kept = {kept}; print(flush=True); time.sleep({DEADLINE_S})"
+    command, variables = [sys.executable, "-c", program], os.environ | objects.environment
+    with subprocess.Popen(command, stdout=subprocess.PIPE, env=variables) as process:
+        process.stdout.readline()
+        size_bytes = objects.size_bytes(process.pid)
+        process.kill()
+    assert ALLOWED_GROWTH_BYTES < size_bytes < 2 * ALLOWED_GROWTH_BYTES
 
 
 @pytest.mark.parametrize(
