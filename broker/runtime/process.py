@@ -18,8 +18,12 @@ MAX_JUMPS = 1000
 """Number of jumps that are remembered."""
 NEVER_MS = -(1 << 65)
 """A time before all timestamps, also after adding an age to it."""
-MAX_SURVIVORS = 20_000
-"""Number of old objects that each full garbage collection may visit again, in about 10 ms."""
+MAX_SURVIVORS = 12_000
+"""Number of old objects that each full garbage collection may visit again, in about 6 ms."""
+YOUNG_OBJECTS = 3_500
+"""Number of new objects that start a garbage collection. Each waiting request has dozens, so with
+Python's 700 a hundred consumers would start several collections for every record. A larger number
+makes full collections longer."""
 OLDEST_GENERATION = 2
 
 
@@ -106,14 +110,14 @@ class ExpirationClock:
 
 
 def shorten_collections() -> None:
-    """Keep the pauses of the garbage collector short. Call this only in a node's own process.
+    """Make garbage collections rare and short. Call this only in a node's own process.
 
     A full collection visits every object, which takes a second with 60,000 groups. So whenever many
     objects have survived one, they are *frozen*: later collections skip them. They are still freed
     with their last reference, but not as part of a cycle, so numerous objects must not form any.
     """
-    young, middle, _ = gc.get_threshold()
-    gc.set_threshold(young, middle, 1)  # By default, 90,000 new objects would pile up first.
+    # Every third collection may be a full one, so that few new objects pile up before it.
+    gc.set_threshold(YOUNG_OBJECTS, 0, 0)
     gc.callbacks.append(_freeze_survivors)
 
 

@@ -53,6 +53,33 @@ def test_a_collection_visits_no_more_objects_in_a_larger_process():
     assert max(map(int, visited)) <= process.MAX_SURVIVORS
 
 
+def objects_at_collections(work: str) -> list[int]:
+    """Run a statement as a node would; return the objects that each collection could visit."""
+    program = f"""if True:
+        import gc
+        from minikafka.broker.runtime.process import shorten_collections
+        shorten_collections()
+        gc.freeze()
+        gc.collect()
+        gc.callbacks.insert(0, lambda *_: print(len(gc.get_objects())))
+        {work}
+        gc.callbacks.clear()
+    """
+    return [*map(int, subprocess.check_output([sys.executable, "-c", program]).split())]
+
+
+@pytest.mark.slow
+def test_the_objects_of_a_hundred_waiting_requests_start_no_collection():
+    assert objects_at_collections("for _ in range(10): [[] for _ in range(100 * 30)]") == []
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.version_info[:2] == (3, 14), reason="it may collect only in increments")
+def test_few_new_objects_pile_up_before_a_full_collection():
+    visited = objects_at_collections("kept = [[] for _ in range(200_000)]")
+    assert max(visited) <= process.MAX_SURVIVORS + 3 * process.YOUNG_OBJECTS
+
+
 def test_systems_without_malloc_trim_are_supported():
     with patch.object(ctypes, "CDLL", return_value=Mock(spec=[])):
         process.release_memory()
