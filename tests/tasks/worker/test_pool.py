@@ -7,7 +7,7 @@ import threading
 import pytest
 
 from minikafka import Threads
-from minikafka.tasks import Queue, QueueWorker, current_attempt
+from minikafka.tasks import Pause, Queue, QueueWorker, current_attempt
 from minikafka.tasks.worker import jobs_in_flight
 
 from ...support.waiting import DEADLINE_S, until
@@ -24,6 +24,8 @@ class Busy:
         self.seen: list[int] = []
         self.attempts: set[int] = set()
         self.release = threading.Event()
+        self.error: BaseException | None = None
+        """What the slow job and the following ones raise."""
         task = self.queue.task(name="work")(lambda number: self._work(number))
         self.jobs = [task.job(number) for number in range(COUNT)]
         self.worker = QueueWorker(self.queue, concurrency=Threads(1))
@@ -33,6 +35,8 @@ class Busy:
         self.attempts.add(current_attempt())
         if number == SLOW:
             self.release.wait(DEADLINE_S)
+        if self.error is not None:
+            raise self.error
 
     @property
     def in_pool(self) -> int:
@@ -104,3 +108,11 @@ async def test_no_job_starts_in_a_pause(busy):
     busy.worker.resume()
     await until(lambda: busy.worker.statistics.done == COUNT)
     assert (busy.seen, busy.attempts) == (list(range(COUNT)), {1})
+
+
+async def test_no_job_follows_one_that_has_raised_pause(busy):
+    busy.error = Pause("too many requests", after_s=1000)
+    busy.release.set()
+    threading.Event().wait(0.05)  # The event loop is late.
+    await until(lambda: busy.worker.is_paused and busy.in_pool < 0)
+    assert busy.seen == list(range(SLOW + 1))
