@@ -57,6 +57,7 @@ class Lease:
 
     def _move(self, held_us: int) -> bool:
         began_s, until_us = monotonic_s(), max(after_us(LEASE_S), held_us + 1)
+        self._moved_s = -math.inf  # If the write raises, another relay may have the lease.
         self.held_us = until_us if self._store.move_lease(held_us, until_us) else 0
         self._moved_s = began_s
         return self.held_us != 0

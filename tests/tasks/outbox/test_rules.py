@@ -31,6 +31,16 @@ def clock(monkeypatch):
     return clock
 
 
+def test_a_lease_is_not_fresh_after_a_renewal_with_an_unknown_result(clock):
+    store = mock.Mock(lease=lambda: ("name", 0), move_lease=mock.Mock(side_effect=[True, DOWN]))
+    own = lease.Lease(store)
+    assert own.take()
+    assert own.is_fresh
+    with pytest.raises(ConnectionError):
+        own.renew()
+    assert not own.is_fresh
+
+
 @pytest.mark.parametrize(("until_s", "free_s"), [(1004, 1004), (9000, 1000 + lease.LEASE_S)])
 def test_a_lease_is_free_at_its_end_or_when_it_has_not_changed(clock, until_s, free_s):
     store = mock.Mock(lease=lambda: ("name", until_s * 10**6))
