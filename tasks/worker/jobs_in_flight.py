@@ -75,14 +75,10 @@ class JobsInFlight(SharesInFlight):
         """Whether a job that may be crashing workers runs alone, or waits to do so."""
         return bool(self._suspects)
 
-    @property
-    def has_jobs_in_pool(self) -> bool:
-        """Whether jobs wait in the pool of threads, because all slots are in use."""
-        return len(self.running) > self.slots
-
     def has_surplus_in_pool(self, now_s: float) -> bool:
         """Return whether a job in the pool of threads has not started after HOLD_S."""
-        return self.has_jobs_in_pool and any(_is_surplus(work, now_s) for work in self.running)
+        has_waiting = len(self.running) > self.slots
+        return has_waiting and any(_is_surplus(work, now_s) for work in self.running)
 
     def wanted_with_ahead(self, now_s: float) -> int:
         """Return how many jobs to fetch now: enough for the free slots, plus some in advance.
