@@ -361,6 +361,19 @@ def test_sweeps_follow_the_load_with_few_statements(app, relay, shared_broker, m
 
 
 @on_sqlite
+def test_an_old_producer_is_replaced_also_under_a_fresh_lease(app, relay, monkeypatch):
+    monkeypatch.setattr(lease, "FRESH_S", 1000)
+    app.commit_events(0)
+    drain(relay)
+    old = relay._sender
+    old.expires_s = 0
+    app.commit_events(1)
+    drain(relay)
+    assert app.rows() == []
+    assert relay._sender is not old
+
+
+@on_sqlite
 def test_a_sweep_says_whether_its_batch_has_left_events_behind(app, relay, monkeypatch):
     app.commit_events(0, 1, 2)
     monkeypatch.setattr(event_relay, "batches", lambda found: iter([[e.key for e in found[:2]]]))

@@ -137,6 +137,14 @@ def test_a_sweeper_waits_only_without_rows_and_reconnects_after_an_error():
     ]
 
 
+@pytest.mark.parametrize(("pause_s", "waited_s"), [(0.08, 0.08), (50, sweeper.SWEEP_EVERY_S)])
+def test_a_sweeper_of_events_pauses_as_its_relay_asks_up_to_a_limit(pause_s, waited_s):
+    own = mock.Mock(EventRelay, pause_s=pause_s, database=mock.MagicMock(), sweep=lambda _: False)
+    stop = mock.Mock(is_set=iter([False, True]).__next__)
+    sweeper.keep_sweeping(own, stop)
+    stop.wait.assert_called_once_with(waited_s)
+
+
 async def test_a_sweeper_that_hangs_does_not_keep_its_worker(monkeypatch):
     monkeypatch.setattr(sweeper, "STOP_TIMEOUT_S", 0.01)
     answer = threading.Event()

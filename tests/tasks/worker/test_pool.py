@@ -3,10 +3,11 @@
 import asyncio
 import contextlib
 import threading
+from unittest import mock
 
 import pytest
 
-from minikafka import Threads
+from minikafka import Tasks, ThreadPerRecord, Threads
 from minikafka.tasks import Pause, Queue, QueueWorker, current_attempt
 from minikafka.tasks.worker import jobs_in_flight
 
@@ -116,3 +117,33 @@ async def test_no_job_follows_one_that_has_raised_pause(busy):
     threading.Event().wait(0.05)  # The event loop is late.
     await until(lambda: busy.worker.is_paused and busy.in_pool < 0)
     assert busy.seen == list(range(SLOW + 1))
+
+
+async def test_a_job_that_has_lost_its_lock_behind_a_slow_one_is_not_claimed(busy, monkeypatch):
+    source = busy.worker._source
+    with monkeypatch.context() as patch:
+        patch.setattr(jobs_in_flight, "HOLD_S", 0)
+        patch.setattr(type(source._consumer), "holds", lambda *_: False)
+        patch.setattr(type(source.feed), "claim", claim := mock.Mock())
+        await until(lambda: claim.called)
+    assert [each.args[0].offset for each in claim.mock_calls] == [SLOW]
+
+
+async def test_the_jobs_are_given_back_for_a_suspect_of_another_queue(busy):
+    quarantine, other = busy.worker._source.quarantine, mock.MagicMock()
+    quarantine.add(other.dispatcher, other)
+    other.jobs.has_waited_enough.return_value = False
+    quarantine.update()
+    await until(lambda: busy.worker.statistics.in_flight == 1)
+    assert other.dispatcher.is_held
+    busy.release.set()
+    await until(lambda: not other.dispatcher.is_held)
+    assert busy.seen == list(range(SLOW + 1))
+    quarantine.remove(other.dispatcher)
+    await until(lambda: busy.worker.statistics.done == COUNT)
+    assert (sorted(busy.seen), busy.attempts) == (list(range(COUNT)), {1})
+
+
+@pytest.mark.parametrize("concurrency", [ThreadPerRecord(2), Tasks(2)])
+def test_without_a_pool_no_job_is_queued_ahead(name, queues, concurrency):
+    assert QueueWorker(Queue(name), concurrency=concurrency)._source.jobs.ahead == 0
