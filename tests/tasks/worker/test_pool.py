@@ -146,4 +146,18 @@ async def test_the_jobs_are_given_back_for_a_suspect_of_another_queue(busy):
 
 @pytest.mark.parametrize("concurrency", [ThreadPerRecord(2), Tasks(2)])
 def test_without_a_pool_no_job_is_queued_ahead(name, queues, concurrency):
-    assert QueueWorker(Queue(name), concurrency=concurrency)._source.jobs.ahead == 0
+    assert QueueWorker(Queue(name), concurrency=concurrency)._source._ahead == 0
+
+
+async def test_no_job_starts_once_the_condition_of_a_run_is_true(name, queues, monkeypatch):
+    def is_over(statistics) -> bool:
+        threading.Event().wait(0.002)  # The thread would get ahead.
+        return statistics.done >= SLOW - 2
+
+    monkeypatch.setattr(jobs_in_flight, "AHEAD_S", 1000)
+    busy = Busy(name)
+    busy.release.set()
+    await busy.queue.aenqueue_many(busy.jobs)
+    async with busy.worker:
+        await busy.worker.run(until=is_over)
+    assert len(busy.seen) == SLOW - 2
