@@ -1,7 +1,16 @@
 """The in-sync replicas after fetches, pauses and responses of the controller.
 
 A line of in_sync.txt contains a step and, after `->`, the resulting state: the high watermark, the
-committed ISR, and the proposed one.
+committed ISR, and the proposed one. In each scene, broker 1 leads, and brokers 2 and 3 follow. The
+leader's epoch has begun at offset 4, which is also the high watermark. Its log is flushed and ends
+at 10, and min.insync.replicas is 2.
+
+    fetch 2 at 9      follower 2 has flushed the records below offset 9
+    end 20            the leader writes and flushes records up to offset 20
+    wait 6000         so many ms pass; a follower may lag for 10,000
+    shrink            the leader looks for followers that lag, and proposes an ISR without them
+    done, refused     the controller commits or refuses the proposal
+    isr, hw, flushed  set the ISR, the high watermark or the leader's flushed offset
 """
 
 from pathlib import Path
