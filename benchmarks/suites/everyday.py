@@ -65,4 +65,5 @@ SUITE: Final = Suite(
         Case("a full buffer of 32 MiB (one round)", _full_buffer, None, without=TARGETS[1:]),
     ],
     touches_memory=False,
+    compared_with="confluent-kafka",
 )
