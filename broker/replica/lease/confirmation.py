@@ -14,6 +14,9 @@ looks for the leader again. The table in `requests/routes.py` says which APIs do
 This costs a round trip, and a failed follower delays it as long as a write. So records, successful
 heartbeats, the end offsets for read_uncommitted and the queries of admin tools are not confirmed:
 at worst they are a few seconds old.
+
+A busy broker handles one Metadata request of a connection in each of its turns. So each replica has
+only one request in flight, and the confirmations that begin meanwhile share the next one.
 """
 
 import asyncio
@@ -33,6 +36,8 @@ RETRY_S = 0.2
 MAX_WAIT_S = 25
 """Ends the wait for a follower that stays in the ISR, but that the leader cannot reach. Most
 clients wait 30 s for a response."""
+MAX_SHARING = 100
+"""The most confirmations for one request; each of them reads the whole response."""
 
 
 class _Wait:
@@ -42,11 +47,6 @@ class _Wait:
         self.partitions = tuple(partitions)
         self.epochs = {(each.topic_id, each.index): each.leader_epoch for each in partitions}
         self.done = done
-        names = sorted({each.topic for each in partitions})
-        self.request = MetadataRequest(
-            topics=[MetadataRequestTopic(name=name) for name in names],
-            allow_auto_topic_creation=False,
-        )
         self.views: dict[int, View] = {}
         self.asked: set[int] = set()
         """The replicas that are not to be asked now: a request or a pause is in progress."""
@@ -80,6 +80,8 @@ class Confirmations:
         self._loop = loop
         self._waits: dict[_Wait, asyncio.TimerHandle] = {}
         """The confirmations in progress, each with the timer that ends it."""
+        self._unasked: dict[int, list[_Wait]] = {}
+        """For each replica with a request in flight, the confirmations that wait for the next."""
         self._is_review_due = False
 
     def confirm(self, partitions: Collection[Partition], done: Callable[[bool], None]) -> None:
@@ -118,8 +120,28 @@ class Confirmations:
             return
         for replica in sorted(awaited - wait.asked):
             wait.asked.add(replica)
-            answered, is_useful = partial(self._answered, wait, replica), partial(is_alive, replica)
-            self._brokers().send(replica, wait.request, MetadataResponse, answered, is_useful)
+            if replica in self._unasked:
+                self._unasked[replica].append(wait)
+            else:
+                self._ask(replica, [wait])
+
+    def _ask(self, replica: int, waits: list[_Wait]) -> None:
+        """Send one request for these confirmations. One that began later must not rely on it."""
+        waits, self._unasked[replica] = waits[:MAX_SHARING], waits[MAX_SHARING:]
+        names = sorted({each.topic for wait in waits for each in wait.partitions})
+        topics = [MetadataRequestTopic(name=name) for name in names]
+        request = MetadataRequest(topics=topics, allow_auto_topic_creation=False)
+        done = partial(self._request_ended, replica, waits)
+        is_useful = partial(self._image.is_alive, replica)
+        self._brokers().send(replica, request, MetadataResponse, done, is_useful)
+
+    def _request_ended(
+        self, replica: int, waits: list[_Wait], response: MetadataResponse | None
+    ) -> None:
+        if unasked := [each for each in self._unasked.pop(replica) if each in self._waits]:
+            self._ask(replica, unasked)
+        for wait in waits:
+            self._answered(wait, replica, response)
 
     def _answered(self, wait: _Wait, replica: int, response: MetadataResponse | None) -> None:
         if response is not None:

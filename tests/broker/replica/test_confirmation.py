@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from minikafka.broker.replica.lease.confirmation import MAX_WAIT_S, Confirmations
+from minikafka.broker.replica.lease.confirmation import MAX_SHARING, MAX_WAIT_S, Confirmations
 from minikafka.broker.replica.lease.rules import Leadership, awaited_replicas, view_of
 from minikafka.broker.runtime.outcome import outcome
 
@@ -84,6 +84,37 @@ async def test_a_leader_that_is_elected_again_during_the_wait_is_refused(node: S
     change(node, "orders", leader=1, isr=[1])
     confirmations.roles_changed()
     assert await leads is False
+
+
+async def test_the_confirmations_behind_a_request_share_the_next_one(node: ServedNode):
+    """The first response may be older than they are, and a request for each would take long."""
+    await node.create("orders")
+    await node.create("parcels")
+    register(node)
+    for name in ("orders", "parcels"):
+        change(node, name, replicas=[1, OTHER], isr=[1, OTHER])
+    requests, results = [], []
+
+    def send(_replica, request, _response_class, done, _is_useful) -> None:
+        requests.append(([each.name for each in request.topics], done))
+
+    image, loop = parts_of(node.node).controller.image, asyncio.get_running_loop()
+    confirmations = Confirmations(1, image, lambda: SimpleNamespace(send=send), loop)
+    for name in ["orders", "parcels", *["orders"] * MAX_SHARING]:
+        confirmations.confirm([node.partition(name)], results.append)
+    seen = []
+    while requests:
+        [(names, done)], requests[:] = requests, []
+        done(metadata())
+        seen.append((names, len(results)))
+    assert seen == [
+        (["orders"], 1),
+        (["orders", "parcels"], 1 + MAX_SHARING),
+        (["orders"], 2 + MAX_SHARING),
+    ]
+    confirmations.confirm([node.partition("orders")], results.append)
+    requests.pop()[1](metadata())
+    assert results == [True] * (3 + MAX_SHARING)
 
 
 def confirm(nodes: ThreeNodes) -> asyncio.Task[bool]:
