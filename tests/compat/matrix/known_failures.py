@@ -72,6 +72,14 @@ IN_CLIENTS = (
         "`rd_kafka_query_wmark_offsets_resp_cb` and `rd_kafka_get_offsets_for_times_resp_cb`)",
     ),
     KnownFailure(
+        r"(kill|stop) coordinator confluent admin_\w+",
+        Outcome.HANG,
+        "list_offsets",
+        "librdkafka's admin client looks for a new coordinator only when a connection changes its "
+        "state. If the metadata drops the dead one first, that never happens again (librdkafka, "
+        "rdkafka_coord.c, `rd_kafka_coord_req_fsm`)",
+    ),
+    KnownFailure(
         r"(kill|stop) coordinator kafka-python \w+_transaction",
         Outcome.HANG,
         "_transaction",
