@@ -10,18 +10,12 @@ from kio.schema.errors import ErrorCode as KioErrorCode
 from minikafka.protocol import errors
 from minikafka.protocol.errors import ErrorCode, KafkaError, error_class
 
-NEWER_THAN_KIO = [
-    ("GROUP_DELETION_FAILED", 134, False),
-    ("STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", 135, False),
-    ("CONTROLLER_ID_NOT_REGISTERED", 136, False),
-]
-"""The error codes that Kafka 4.4 added: name, number, retriable."""
-
 
 def test_the_table_has_kafkas_names_numbers_and_retriability():
     ours = [(code.name, int(code), code.retriable) for code in ErrorCode]
     kafkas = [(code.name.upper(), int(code), code.retriable) for code in KioErrorCode]
-    assert ours == kafkas + NEWER_THAN_KIO
+    assert ours == kafkas[: len(ours)]  # kio may know a later version of Kafka.
+    assert ours[-1][0] == "CONTROLLER_ID_NOT_REGISTERED"  # the last code of Kafka 4.4
 
 
 def test_every_message_is_unique_and_has_no_full_stop():

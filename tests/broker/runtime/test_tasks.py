@@ -44,6 +44,8 @@ WITHOUT_THE_RULE = {
     "share/leader.py": (1, "a share partition is closed, and loaded again by its next request"),
     "share/partition.py": (2, "one deadline of a share partition"),
     "replica/fetcher.py": (1, "the time limit of one request"),
+    "replica/lease/confirmation.py": (2, "the time limit and the pauses of one request"),
+    "handlers/offset_fetch.py": (1, "it closes one connection"),
     "replica/movements.py": (3, "it ends with the requests of a watcher"),
     "runtime/events.py": (1, "it ends with the requests of a watcher"),
     "log/files.py": (3, "a flush gives its exception to the caller; the others do one job"),
