@@ -20,11 +20,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - uses: actions/setup-java@be666c2fcd27ec809703dec50e508c2fdc7f6654 # v5.2.0
         with:
           distribution: temurin
-          java-version: "17"
+          java-version: "25"
+      - uses: actions/setup-node@8fccf151e3ba8038c300f83b40c8fd1e94f9c5ce # v7.2.0
+        with:
+          node-version: "26"
+          package-manager-cache: false
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
@@ -34,7 +38,7 @@ jobs:
         run: sudo sysctl kernel.yama.ptrace_scope=0
       - run: bash .ci/run
 
-  # `run` has the oldest Python, and thus the oldest Django. Here pip installs the newest Django.
+  # `run` has Python 3.14, because lz4 has no build for 3.15. This job tests the Python of most users.
   newest:
     runs-on: ubuntu-24.04
     timeout-minutes: 40

@@ -15,7 +15,7 @@ jobs:
     strategy: &pythons
       fail-fast: false
       matrix:
-        python: ["3.11", "3.15"]
+        python: ["3.14", "3.15"]
     runs-on: macos-latest
     timeout-minutes: 40
     steps:
