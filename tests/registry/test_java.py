@@ -15,7 +15,7 @@ from ..support import effort
 from ..support.registries import call, record
 from .schemas import field
 
-LIB = Path.home() / ".cache/minikafka/avro-1.12.1"
+LIB = Path.home() / ".cache/minikafka/avro-1.12.2"
 """The directory with the jars; the Makefile has the same."""
 SUBJECTS = (f"subject-{number}" for number in count())
 DEFAULTS = {
