@@ -5,11 +5,11 @@
 #
 # testcontainers for Python and Node.js need the second tag: they read it as a version of Confluent's image.
 
-FROM docker.io/library/python:3.13-slim AS build
+FROM docker.io/library/python:3.15-slim AS build
 COPY . /source
 RUN /source/cli/container/image/install
 
-FROM docker.io/library/python:3.13-slim
+FROM docker.io/library/python:3.15-slim
 # The base image has no bytecode, and the user cannot write any: each process would compile its imports.
 RUN useradd --uid 1000 --gid 0 --no-create-home appuser \
     && mkdir -p /mnt/shared/config \

@@ -45,7 +45,7 @@ class CheckedProducer:
         failures = {"delivery.report.only.error": True, "on_delivery": self._note_failure}
         self.client = Producer(settings_for(cluster) | failures | settings)
 
-    def __enter__(self) -> "CheckedProducer":
+    def __enter__(self) -> CheckedProducer:
         return self
 
     def __exit__(self, *error: object) -> None:

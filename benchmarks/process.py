@@ -72,7 +72,7 @@ class Meter:
         self._pids = pids
         self.seconds = self.cpu_s = 0.0
 
-    def __enter__(self) -> "Meter":
+    def __enter__(self) -> Meter:
         self._cpu_before_s = sum(map(cpu_seconds, self._pids))
         self._began_s = time.perf_counter()
         return self

@@ -4,9 +4,9 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from statistics import median
-from typing import Final, TypeAlias
+from typing import Final
 
-Values: TypeAlias = dict[str, list[float]]
+type Values = dict[str, list[float]]
 """The values of all rounds, by target."""
 MACHINE_MARKER: Final = "<!-- machine -->\n"
 """The line of a page after which it names the machine of its tables."""

@@ -13,7 +13,7 @@ from collections.abc import Generator, Iterable, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 from datetime import date
-from typing import Final, TypeVar
+from typing import Final
 
 from . import machine, pipeline, process, wire
 from .cluster import Cluster
@@ -26,7 +26,6 @@ JVM_WARM_UP_S: Final = 15.0
 WARM_CORES: Final = 0.08
 """JVMs are warm when their compilers use less than this share of a core for COMPILER_CHECK_S."""
 COMPILER_CHECK_S: Final = 4.0
-T = TypeVar("T")
 
 
 def select(
@@ -51,7 +50,7 @@ def select(
     return chosen
 
 
-def turns(contestants: Sequence[T], rounds: int) -> list[T]:
+def turns[T](contestants: Sequence[T], rounds: int) -> list[T]:
     """Return the order of all measurements; it is reversed in every other round."""
     return [each for number in range(rounds) for each in contestants[:: -1 if number % 2 else 1]]
 

@@ -3,14 +3,13 @@
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass
 from statistics import quantiles
-from typing import TypeAlias
 
 from .cluster import Cluster
 from .targets import Setup, Target
 
-Figures: TypeAlias = dict[str, float]
+type Figures = dict[str, float]
 """The values of one round, by a name that ends with their unit."""
-Rounds: TypeAlias = Generator[Figures]
+type Rounds = Generator[Figures]
 """Prepares a measurement, measures once for each `next`, and cleans up when it is closed."""
 
 

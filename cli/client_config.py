@@ -8,7 +8,7 @@ starts its own, `is_for` keeps the credentials away from a cluster that the file
 
 from collections.abc import Callable, Mapping
 from dataclasses import field
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 from click.core import ParameterSource
@@ -18,7 +18,6 @@ from ..protocol.lazy_dataclass import dataclass
 if TYPE_CHECKING:
     from ..transport.connector import Connector
 
-Command = TypeVar("Command", bound=Callable[..., Any])
 
 VARIABLE: Final = "MINIKAFKA_CLIENT_CONFIG"
 
@@ -40,7 +39,7 @@ class ClientConfig:
         return bool(self.servers) and not is_for_others(self.properties, servers)
 
 
-def client_config_option(
+def client_config_option[Command: Callable[..., Any]](
     name: str = "--client-config",
     text: str = f"Properties file with the settings for TLS and SASL (env var: {VARIABLE}).",
 ) -> Callable[[Command], Command]:

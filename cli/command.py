@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 REQUEST_TIMEOUT_MS: Final = 10_000
 """Shorter than the client's default, because a person waits at a terminal."""
 SECURITY_HINT: Final = "; a command reads these settings from --client-config FILE"
-ACKS: Final[dict[str, "Acks"]] = {"all": "all", "1": 1, "0": 0}
+ACKS: Final[dict[str, Acks]] = {"all": "all", "1": 1, "0": 0}
 COMPRESSIONS: Final = ("none", "gzip", "snappy", "lz4", "zstd")
 
 
@@ -66,8 +66,6 @@ REMEDIES: Final = {
 """For some errors of the cluster, the advice that the command adds to the message."""
 
 
-T = TypeVar("T")
-C = TypeVar("C", bound="AsyncioClient")
 Command = TypeVar("Command", bound=Callable[..., Any])
 
 
@@ -112,7 +110,7 @@ class Bootstrap:
         return self.servers
 
 
-def run(work: Coroutine[Any, Any, T]) -> T:
+def run[T](work: Coroutine[Any, Any, T]) -> T:
     """Run `work` on a new event loop and return its result.
 
     Raises NoBroker if no broker can be reached, and Failure for other errors of the client. Ctrl-C
@@ -145,7 +143,7 @@ def run(work: Coroutine[Any, Any, T]) -> T:
         raise
 
 
-def run_until_terminated(work: Coroutine[Any, Any, T], *, ends_by_signal: bool = True) -> T:
+def run_until_terminated[T](work: Coroutine[Any, Any, T], *, ends_by_signal: bool = True) -> T:
     """Run `work`, and cancel it on SIGTERM and SIGHUP too, so that it can clean up.
 
     The signal then ends the process, which systemd regards as success. Without `ends_by_signal`,
@@ -196,7 +194,7 @@ def _end_process(number: int) -> None:
     signal.raise_signal(number)
 
 
-async def connect(client: C) -> C:
+async def connect[C: "AsyncioClient"](client: C) -> C:
     """Start a client and return it; `async with await connect(...)` also closes it.
 
     Raises CannotConnect if no bootstrap server responds in time.
@@ -214,7 +212,7 @@ async def connect_admin(bootstrap: Bootstrap, timeout_ms: int | None = None) -> 
     return await connect(AdminClient(**bootstrap.options, request_timeout_ms=timeout_ms))
 
 
-def ask(
+def ask[T](
     bootstrap: Bootstrap,
     request: Callable[[AdminClient], Awaitable[T]],
     timeout_ms: int | None = None,
@@ -233,7 +231,7 @@ async def check_advertised(bootstrap: Bootstrap) -> None:
     await reach_cluster(bootstrap.servers, bootstrap.connector, REQUEST_TIMEOUT_MS)
 
 
-def cluster_options(command: Command) -> Command:
+def cluster_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the options -b/--bootstrap and --client-config; the argument is a Bootstrap."""
     return click.option(
         "-b",
@@ -276,7 +274,7 @@ def check_group(
     return value
 
 
-def output_option(command: Command) -> Command:
+def output_option[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the option -o/--output, whose value is "table" or "json"."""
     return click.option(
         "-o",
@@ -288,7 +286,7 @@ def output_option(command: Command) -> Command:
     )(command)
 
 
-def acks_option(command: Command) -> Command:
+def acks_option[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the option --acks, whose value is "all", 1 or 0."""
     return click.option(
         "--acks",
@@ -304,7 +302,7 @@ def _parse_acks(context: click.Context, parameter: click.Parameter, value: str) 
     return ACKS[value]
 
 
-def compression_option(command: Command) -> Command:
+def compression_option[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the option --compression, whose value is the name of a codec."""
     return click.option(
         "--compression",

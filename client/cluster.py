@@ -14,7 +14,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import Final, NamedTuple, TypeVar, Unpack
+from typing import Final, NamedTuple, Unpack
 
 from ..protocol.api.metadata import MetadataRequest, MetadataResponse
 from ..protocol.control import (
@@ -146,13 +146,13 @@ class Cluster(Client[Running]):
         return self._require_running().network.metadata.cluster_id
 
     @property
-    def brokers(self) -> "tuple[Broker, ...]":
+    def brokers(self) -> tuple[Broker, ...]:
         """The live brokers, in order of id."""
         brokers = self._require_running().network.metadata.brokers
         return tuple(Broker(id, self._require_running) for id in sorted(brokers))
 
     @property
-    def topics(self) -> "Topics[Topic]":
+    def topics(self) -> Topics[Topic]:
         """All topics, including internal ones."""
         topics = self._require_running().network.metadata.topics
         return Topics((name, Topic(name, self._require_running)) for name in sorted(topics))
@@ -172,7 +172,7 @@ class Cluster(Client[Running]):
 
     async def offsets(
         self, partitions: Iterable[tuple[str, int]]
-    ) -> "dict[TopicPartition, PartitionOffsets]":
+    ) -> dict[TopicPartition, PartitionOffsets]:
         """Return the offsets of many partitions, with two requests to each of their leaders.
 
         `end` is None. Raises KafkaTimeout if one of the partitions has no leader.
@@ -252,10 +252,7 @@ class Cluster(Client[Running]):
         return await control.ask(node_id, CheckLinks(), LinkReport, timeout_ms)
 
 
-T = TypeVar("T")
-
-
-class Topics(dict[str, T]):
+class Topics[T](dict[str, T]):
     """Topics by name, in order of name; a missing one raises a KafkaError instead of KeyError."""
 
     def __missing__(self, name: str) -> T:
@@ -281,7 +278,7 @@ class Topic:
         return self._info.is_internal
 
     @property
-    def partitions(self) -> "tuple[Partition, ...]":
+    def partitions(self) -> tuple[Partition, ...]:
         """The partitions, in order of index."""
         return tuple(
             Partition(self.name, each.index, self.running) for each in self._info.partitions
@@ -350,7 +347,7 @@ class Partition:
         """
         try:
             log = await self._describe(0, 0, replica)
-        except (UnsupportedByCluster, CannotConnect):
+        except UnsupportedByCluster, CannotConnect:
             if replica is not None:
                 raise
             return await self._list_offsets()
@@ -400,7 +397,9 @@ class Partition:
         request = DescribeSegments(self.topic, self.index, from_offset, max_segments)
         return await self._ask(request, Segments, replica)
 
-    async def _ask(self, request: object, response_class: type[T], replica: int | None = None) -> T:
+    async def _ask[T](
+        self, request: object, response_class: type[T], replica: int | None = None
+    ) -> T:
         """Return the response of the control plane of the leader, or of another replica."""
         network, control, timeout_ms = self.running()
         node_id = self._require_leader() if replica is None else replica
@@ -444,7 +443,7 @@ class Replica(Partition):
         """
         try:
             return await Partition.offsets(self, self.broker_id if replica is None else replica)
-        except (UnsupportedByCluster, CannotConnect):
+        except UnsupportedByCluster, CannotConnect:
             if replica is not None or not self.is_leader:
                 raise
             return await self._list_offsets()
@@ -476,7 +475,7 @@ class BrokerTopic(Topic):
         )
 
 
-class StoredTopics(Topics[T]):
+class StoredTopics[T](Topics[T]):
     """The topics of one broker. A missing one may exist on other brokers."""
 
     def __missing__(self, name: str) -> T:

@@ -48,7 +48,7 @@ from functools import partial
 from itertools import chain
 from random import Random, SystemRandom
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, SupportsIndex, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, SupportsIndex, Unpack
 
 from ..protocol.assignors import ASSIGNORS, Assignor
 from ..protocol.offset_reset import duration_ms
@@ -109,20 +109,6 @@ GROUP_PROTOCOLS: Final[dict[str, GroupProtocol]] = {"classic": "classic", "consu
 
 SESSION_TIMEOUT_MS: Final = Default(10_000)
 HEARTBEAT_INTERVAL_MS: Final = Default(300)
-
-
-Method = TypeVar("Method", bound=Callable[..., Coroutine[Any, Any, Any]])
-
-
-def _marked_async(method: Method) -> Method:
-    """Let mocks and schedulers take a method that returns a coroutine for an `async def`."""
-    if sys.version_info >= (3, 12):
-        return inspect.markcoroutinefunction(method)
-    # Python 3.11 has no marker. There, only `inspect` reads this flag, and calls do not.
-    method.__code__ = method.__code__.replace(
-        co_flags=method.__code__.co_flags | inspect.CO_COROUTINE
-    )
-    return method
 
 
 class Consumer(Client[ConsumerSession], Generic[Key, Value]):
@@ -563,7 +549,7 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
         states = self._subscription.partitions.values()
         return {each.name: at.offset for each in states if (at := each.returned_position)}
 
-    @_marked_async
+    @inspect.markcoroutinefunction  # for mocks and schedulers, which expect an `async def`
     def commit(self, offsets: Offsets | ConsumerRecord | None = None) -> Coroutine[Any, Any, None]:
         """Commit offsets for the group; return when the coordinator has stored them.
 

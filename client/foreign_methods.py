@@ -1,6 +1,6 @@
 """Errors for the methods of aiokafka that our clients lack, with what to use instead. PURE.
 
-`__getattr__` would be simpler, but in Python 3.11 it slows down every attribute of its class.
+`__getattr__` would be simpler, but it would also hide the AttributeError of a property.
 """
 
 from abc import ABCMeta

@@ -35,9 +35,7 @@ from functools import partial
 from itertools import repeat
 from random import Random
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, Unpack
-
-from typing_extensions import TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, TypeVar, Unpack
 
 from ..protocol.compression import CompressionType
 from ..protocol.errors import ErrorCode, KafkaError
@@ -567,7 +565,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
         batches = () if self._running is None else self._running.accumulator.batches()
         return sum(batch.record_count for batch in batches)
 
-    def _require_running(self) -> "Running":
+    def _require_running(self) -> Running:
         running = super()._require_running()
         self._lifetime.check_loop()
         if running.sender.error is not None:
@@ -580,7 +578,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
             raise ValueError("this producer has no transactions: create it with a transactional_id")
         return sender
 
-    def _require_accepting(self) -> "Running":
+    def _require_accepting(self) -> Running:
         """Return the running parts; raises the reason why no records can be sent now."""
         running = self._require_running()
         if running.sender.refusal is not None:

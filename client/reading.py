@@ -7,7 +7,7 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from functools import partial
 from struct import Struct
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ..protocol.batch import (
     HEADER_BYTES,
@@ -25,8 +25,6 @@ from .consumer import Consumer
 from .errors import KafkaTimeout
 from .finite_consumer import FiniteConsumer
 from .record import ConsumerRecord
-
-T = TypeVar("T")
 
 POLL_MS: Final = 20
 POLL_RECORDS: Final = 50
@@ -124,7 +122,7 @@ async def read_range(
     reader.assign([])
 
 
-async def read_last(
+async def read_last[T](
     reader: Consumer,
     name: TopicPartition,
     parse: Callable[[bytes], T | None],

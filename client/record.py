@@ -1,9 +1,7 @@
 """The records that consumers return and workers write, and their positions. PURE."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Final, Generic, NamedTuple, Self
-
-from typing_extensions import TypeVar
+from typing import Any, Final, Generic, NamedTuple, Self, TypeVar
 
 from ..protocol.records import RecordHeader
 

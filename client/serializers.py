@@ -15,7 +15,7 @@ record until the program seeks past it.
 
 import json
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, cast, overload
 
 import msgpack
 
@@ -34,8 +34,6 @@ __all__ = [
     "utf8_deserializer",
     "utf8_serializer",
 ]
-
-T = TypeVar("T")
 
 
 def utf8_serializer(text: str) -> bytes:
@@ -79,9 +77,9 @@ def json_deserializer(data: bytes) -> Any:
 
 
 @overload
-def json_serializer_for(kind: type[T], /) -> Callable[[T], bytes]: ...
+def json_serializer_for[T](kind: type[T], /) -> Callable[[T], bytes]: ...
 @overload
-def json_serializer_for(kind: "TypeForm[T]", /) -> Callable[[T], bytes]: ...
+def json_serializer_for[T](kind: "TypeForm[T]", /) -> Callable[[T], bytes]: ...
 def json_serializer_for(kind: Any, /) -> Callable[[Any], bytes]:
     """Return a serializer that writes values of a type as JSON.
 
@@ -98,9 +96,9 @@ def json_serializer_for(kind: Any, /) -> Callable[[Any], bytes]:
 
 
 @overload
-def json_deserializer_for(kind: type[T], /) -> Callable[[bytes], T]: ...
+def json_deserializer_for[T](kind: type[T], /) -> Callable[[bytes], T]: ...
 @overload
-def json_deserializer_for(kind: "TypeForm[T]", /) -> Callable[[bytes], T]: ...
+def json_deserializer_for[T](kind: "TypeForm[T]", /) -> Callable[[bytes], T]: ...
 def json_deserializer_for(kind: Any, /) -> Callable[[bytes], Any]:
     """Return a deserializer that reads JSON as a value of a type, as `json_serializer_for` takes.
 

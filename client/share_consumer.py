@@ -290,7 +290,7 @@ class ShareConsumer(Client[ShareParts], Generic[Key, Value]):
 
     def acknowledge(
         self, record: ShareRecord, kind: AcknowledgeType = "accept"
-    ) -> "asyncio.Future[None]":
+    ) -> asyncio.Future[None]:
         """Accept, release or reject a record, or renew its lock; this is sent in the background.
 
         You may await the result. It raises InvalidRecordState if the lock has ended, and other
@@ -457,7 +457,7 @@ def _is_other_task(caller: object) -> bool:
     return isinstance(caller, asyncio.Task) and caller is not asyncio.current_task()
 
 
-def _resolve(result: "asyncio.Future[None]", error: KafkaError | None) -> None:
+def _resolve(result: asyncio.Future[None], error: KafkaError | None) -> None:
     if result.cancelled():
         return
     if error is None:

@@ -357,7 +357,7 @@ class Worker(Generic[Key, Value]):
         with asyncio.Runner(loop_factory=GreenLoop if has_gevent_threads() else None) as runner:
             runner.run(self.run_until_signal())
 
-    async def run_until_signal(self, *others: "Worker") -> None:
+    async def run_until_signal(self, *others: Worker) -> None:
         """Do the same as `run_forever`, in the running event loop of the main thread.
 
         `others` run beside this worker. When one of them ends, all stop.
@@ -382,7 +382,7 @@ class Worker(Generic[Key, Value]):
 
     def _on_signal(
         self,
-        workers: "Sequence[Worker]",
+        workers: Sequence[Worker],
         loop: asyncio.AbstractEventLoop,
         counter: Iterator[int],
         _: int,

@@ -6,7 +6,7 @@ from django.db import models
 class WaitingRows(models.Manager["OutboxJob"]):
     """Keeps the lease out of `dumpdata`: `loaddata` cannot set a sequence to its negative id."""
 
-    def get_queryset(self) -> models.QuerySet["OutboxJob"]:
+    def get_queryset(self) -> models.QuerySet[OutboxJob]:
         """Return the jobs and events."""
         return super().get_queryset().filter(id__gte=0)
 

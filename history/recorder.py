@@ -24,7 +24,7 @@ class HistoryLog:
         self._next_index = 0
         self._next_process = 0
 
-    def recorder(self) -> "Recorder":
+    def recorder(self) -> Recorder:
         """Return a recorder for a new process."""
         return Recorder(self)
 
@@ -56,7 +56,7 @@ class Recorder:
         self._log = log
         self.process = log.new_process()
 
-    def invoke(self, f: str, value: Any = None) -> "PendingOperation":
+    def invoke(self, f: str, value: Any = None) -> PendingOperation:
         """Record the start of an operation; call a method of the returned object when it ends."""
         self._log.add(self.process, INVOKE, f, value)
         return PendingOperation(self, f)

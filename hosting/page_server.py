@@ -8,7 +8,7 @@ of this machine (DNS rebinding).
 import logging
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
-from typing import Final, TypeAlias
+from typing import Final
 
 from .addresses import Address, is_loopback, without_port
 from .http_server import HttpServer, Limits, Request, Response
@@ -18,7 +18,7 @@ LIMITS: Final = Limits(
 )
 PROMETHEUS_TEXT: Final = "text/plain; version=0.0.4; charset=utf-8"
 
-GetPage: TypeAlias = Callable[[str], Awaitable[Response]]
+type GetPage = Callable[[str], Awaitable[Response]]
 """Returns the page at a path."""
 
 log = logging.getLogger("minikafka.metrics")

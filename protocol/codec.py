@@ -20,7 +20,7 @@ import dataclasses
 from collections.abc import Callable, Generator, Iterator
 from functools import cache
 from struct import error as struct_error
-from typing import TYPE_CHECKING, Any, TypeVar, cast, dataclass_transform
+from typing import TYPE_CHECKING, Any, cast, dataclass_transform
 
 from .lazy_dataclass import dataclass
 from .primitives import Buffer, ProtocolError
@@ -40,8 +40,6 @@ if TYPE_CHECKING:
     from .compiler import Function
 
 CHUNKS_PER_JOIN = 1024
-
-T = TypeVar("T")
 
 
 def array(element: FieldType, *, accepts_encoded: bool = False) -> Array:
@@ -80,13 +78,13 @@ def field(
 
 
 @dataclass_transform(kw_only_default=True, field_specifiers=(field,))
-def struct(cls: type[T]) -> type[T]:
+def struct[T](cls: type[T]) -> type[T]:
     """Declare a structure inside messages; its versions are those of the enclosing message."""
     return _declare(cls)
 
 
 @dataclass_transform(kw_only_default=True, field_specifiers=(field,))
-def message(*, key: int, versions: str, flexible: str) -> Callable[[type[T]], type[T]]:
+def message[T](*, key: int, versions: str, flexible: str) -> Callable[[type[T]], type[T]]:
     """Declare a request or response: API key, supported versions, flexible versions (KIP-482)."""
     return lambda cls: _declare(cls, key, versions, flexible)
 
@@ -129,7 +127,7 @@ def encode_in_steps(message: object, version: int) -> Generator[int, None, list[
     return [*joined, b"".join(chunks)]
 
 
-def decode(cls: type[T], view: memoryview, version: int, position: int = 0) -> tuple[T, int]:
+def decode[T](cls: type[T], view: memoryview, version: int, position: int = 0) -> tuple[T, int]:
     """Return the message at `position` and the position after it; raises ProtocolError."""
     try:
         return decoder_of(cls, version)(view, position)
@@ -183,7 +181,7 @@ def _compile(cls: type, version: int, function: "Function", part: type | None = 
     return namespace[function]
 
 
-def _declare(
+def _declare[T](
     cls: type[T], key: int = -1, versions: str = "none", flexible: str = "none"
 ) -> type[T]:
     # Compare by value, but hash by identity: dataclasses accept only hashable objects as defaults.

@@ -16,7 +16,7 @@ The broker reads only the topics of a subscription, to refuse the deletion of th
 """
 
 from struct import Struct
-from typing import Any, TypeVar
+from typing import Any
 
 from .codec import array, decode, encode, field, message, struct
 from .primitives import BYTES, INT32, STRING, ProtocolError
@@ -25,8 +25,6 @@ from .schema import ZERO, schema_of
 CONSUMER_PROTOCOL_TYPE = "consumer"
 _VERSION = Struct(">h")
 _NO_KEY = -1
-
-T = TypeVar("T")
 
 
 @struct
@@ -71,7 +69,7 @@ def encode_versioned(content: Any, version: int) -> bytes:
     return _VERSION.pack(version) + b"".join(encode(content, version))
 
 
-def decode_versioned(cls: type[T], data: bytes) -> T:
+def decode_versioned[T](cls: type[T], data: bytes) -> T:
     """Decode a message after its version, newer ones as the latest known; raises ProtocolError."""
     if len(data) < _VERSION.size:
         raise ProtocolError(f"{cls.__name__} has no version", len(data))

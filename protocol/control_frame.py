@@ -23,7 +23,7 @@ from collections.abc import Mapping
 from dataclasses import fields, is_dataclass
 from struct import Struct
 from types import NoneType
-from typing import Any, Final, TypeAlias, cast, get_args, get_origin
+from typing import Any, Final, cast, get_args, get_origin
 
 import msgpack
 
@@ -45,7 +45,7 @@ SIZE: Final = Struct(">I")  # frame size, without this field
 KEEP_ALIVE: Final = SIZE.pack(0)
 """An empty frame, which shows a node that waits for a response that its connection works."""
 
-Known: TypeAlias = Mapping[str, type[Any]]
+type Known = Mapping[str, type[Any]]
 """Message classes by name."""
 
 _MAX_INT: Final = 2**63 - 1

@@ -22,7 +22,7 @@ producer). minikafka's client makes these decisions by code.
 
 import functools
 from enum import IntEnum
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 
 class ErrorCode(IntEnum):
@@ -31,7 +31,7 @@ class ErrorCode(IntEnum):
     retriable: bool
     message: str
 
-    def __new__(cls, value: int, retriable: bool, message: str) -> "ErrorCode":
+    def __new__(cls, value: int, retriable: bool, message: str) -> ErrorCode:
         """Create one row of the table below: (number, retriable, message)."""
         code = int.__new__(cls, value)
         code._value_ = value
@@ -231,10 +231,9 @@ class Refusal(NamedTuple):
 
 
 _PUBLIC_MODULE: Final = "minikafka.errors"
-_Error = TypeVar("_Error", bound=Exception)
 
 
-def public(error: type[_Error]) -> type[_Error]:
+def public[Error: Exception](error: type[Error]) -> type[Error]:
     """Let tracebacks and pickles name an exception as programs import it, from `errors`."""
     error.__module__ = _PUBLIC_MODULE
     return error
@@ -267,7 +266,7 @@ class KafkaError(Exception):
         return self.code.retriable
 
     @staticmethod
-    def of(code: int, message: str | None = None) -> "KafkaError":
+    def of(code: int, message: str | None = None) -> KafkaError:
         """Return the exception for an error code of a response; raises ValueError for NONE.
 
         Unknown codes, such as those of later Kafka versions, become UNKNOWN_SERVER_ERROR, with the

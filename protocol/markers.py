@@ -66,6 +66,6 @@ def read_marker(batch: Buffer, header: BatchHeader) -> Marker | None:
             _, kind = _KEY.unpack_from(key)
             _, coordinator_epoch = _VALUE.unpack_from(value)
             return Marker(kind == COMMIT, coordinator_epoch) if kind in (ABORT, COMMIT) else None
-    except (ProtocolError, struct_error):
+    except ProtocolError, struct_error:
         pass
     return None

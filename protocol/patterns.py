@@ -106,7 +106,7 @@ class _State:
 
     def __init__(
         self,
-        following: tuple["_State", ...],
+        following: tuple[_State, ...],
         test: _Test | None = None,
         anchor: _Anchor | None = None,
     ) -> None:
@@ -275,7 +275,7 @@ class _Parser:
             )
         try:
             return chr(int(found[3], 8) if found[3] else int(found[1] or found[2], 16))
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             raise InvalidPattern(f"there is no character {found[0]}") from None
 
     def _one_of(self, sets: list[_Ranges], *, is_negated: bool = False) -> _Link:

@@ -15,7 +15,7 @@ The module also exports the names of `batch`, so that callers need only one impo
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import repeat
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from .batch import (
     CONTROL_BIT,
@@ -66,7 +66,7 @@ __all__ = [
     "validate_batch",
 ]
 
-RecordHeader: TypeAlias = tuple[str, bytes | None]
+type RecordHeader = tuple[str, bytes | None]
 
 NULL: Final = b"\x01"  # length -1: null
 PLACE_BYTES: Final = 21

@@ -29,7 +29,7 @@ class Versions:
     last: int
 
     @staticmethod
-    def parse(notation: str) -> "Versions":
+    def parse(notation: str) -> Versions:
         """Parse "0+", "3-5", "2" or "none"."""
         if notation == "none":
             return Versions(0, -1)
@@ -46,7 +46,7 @@ class Versions:
 class Array:
     """An array of a primitive type or structure."""
 
-    element: "FieldType"
+    element: FieldType
     accepts_encoded: bool = False
 
 

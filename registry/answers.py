@@ -5,14 +5,12 @@ an answer, it raises `Unanswered`. Its caller gets the answer, and runs the rule
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, TypeAlias, TypeVar, TypeVarTuple
+from typing import Any
 
 from .errors import invalid_schema
 
-Question: TypeAlias = tuple[Any, ...]
+type Question = tuple[Any, ...]
 """A function of `formats/questions.py`, followed by its arguments."""
-T = TypeVar("T")
-Arguments = TypeVarTuple("Arguments")
 
 
 class Unanswered(Exception):
@@ -32,7 +30,7 @@ class Answers:
         self._shared = shared
         self._own: dict[Question, Any] = {}
 
-    def get(self, function: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
+    def get[T, *Arguments](self, function: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
         """Return the result of a function; raises INVALID_SCHEMA in place of its ValueError."""
         question = function, *arguments
         if question not in self._own:

@@ -72,7 +72,7 @@ class Decoder:
         with suppress(ValueError, RecursionError):
             try:
                 schema = parse(*rules.source(state, version.schema))
-            except (RegistryError, ValueError):
+            except RegistryError, ValueError:
                 self._invalid.add(version.guid)
                 return None
             return schema.decode(data[PREFIX_BYTES[data[:1]] :]).encode(errors="backslashreplace")

@@ -13,7 +13,7 @@ from asyncio import StreamReader, StreamWriter
 from asyncio.subprocess import PIPE, Process
 from collections.abc import Awaitable, Callable
 from contextlib import nullcontext, suppress
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from ..hosting.system.processes import OUT_OF_TIME, OWN_SESSION, cpu_time_limit
 from .answers import Answers, Question, Unanswered, answer
@@ -27,8 +27,6 @@ MAX_COMPARISONS: Final = MAX_PROCESSES - 1
 MAX_SHARED_ANSWERS: Final = 100_000
 SIZE_BYTES: Final = 4
 
-T = TypeVar("T")
-
 
 class Parsers:
     """Runs rules, and answers their questions."""
@@ -41,7 +39,7 @@ class Parsers:
         self._processes = asyncio.Semaphore(MAX_PROCESSES)
         self._comparisons = asyncio.Semaphore(MAX_COMPARISONS)
 
-    async def run(self, rule: Callable[[Answers], Awaitable[T]]) -> T:
+    async def run[T](self, rule: Callable[[Answers], Awaitable[T]]) -> T:
         """Call a rule until it has all its answers, and return its result."""
         if len(self._shared) > MAX_SHARED_ANSWERS:
             self._shared = {}
@@ -79,7 +77,7 @@ class Parsers:
                 writer.write(pickle.dumps(question))
             size = int.from_bytes(await reader.readexactly(SIZE_BYTES))
             result = pickle.loads(await reader.readexactly(size))  # noqa: S301 - from our child
-        except (EOFError, ConnectionError):
+        except EOFError, ConnectionError:
             if await child.wait() == OUT_OF_TIME:
                 return ValueError(f"it cannot be judged within {MAX_CPU_S:g} s of CPU time")
             message = f"The parser has ended with status {child.returncode}; see the log"

@@ -14,12 +14,12 @@ The last two are ours. They have the type NOOP, which other registries skip.
 
 import json
 import re
-from typing import Any, Final, Literal, NamedTuple, TypeAlias, cast
+from typing import Any, Final, Literal, NamedTuple, cast
 
 from .schema import AVRO, MAX_INT32, Schema, Version, is_positive_int32, schema_of
 
-Fields: TypeAlias = dict[str, Any]
-SettingKind: TypeAlias = Literal["CONFIG", "MODE"]
+type Fields = dict[str, Any]
+type SettingKind = Literal["CONFIG", "MODE"]
 
 CONTRACT_FIELDS: Final = ("metadata", "ruleSet")
 _ID: Final = re.compile(rb'"id"\s*:\s*(\d{1,10})\b')
@@ -67,7 +67,7 @@ class WriteEnded(NamedTuple):
     token: str
 
 
-Change: TypeAlias = (
+type Change = (
     Version | VersionRemoved | SubjectDeleted | SubjectCleared | Setting | IdRetired | WriteEnded
 )
 
@@ -176,7 +176,7 @@ def _subject(key: Fields) -> str | None:
 def _load(data: bytes) -> Fields:
     try:
         fields: object = json.loads(data)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         fields = None
     if not isinstance(fields, dict):
         raise ValueError("its key or its value is not a JSON object")

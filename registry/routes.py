@@ -6,7 +6,7 @@ Unanswered, it is called again.
 
 import json
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import Any, Final, NamedTuple, TypeAlias, TypeVar, cast
+from typing import Any, Final, NamedTuple, cast
 
 from . import rules
 from .answers import Answers
@@ -22,8 +22,6 @@ from .store import Store
 MAX_SUBJECT_CHARACTERS: Final = 1000
 PATIENCE_S: Final = 2.0
 """How long a look-up waits for the cluster, before the last known state may answer it."""
-
-T = TypeVar("T")
 
 
 class Call(NamedTuple):
@@ -98,7 +96,7 @@ class Call(NamedTuple):
             return [each for each in versions if each.is_deleted]
         return [each for each in versions if not each.is_deleted or self.flag("deleted")]
 
-    def page(self, items: Iterable[T]) -> list[T]:
+    def page[T](self, items: Iterable[T]) -> list[T]:
         """Return the items that the parameters `offset` and `limit` ask for."""
         offset, limit = (_integer(self.query.get(name, "")) for name in ("offset", "limit"))
         return list(items)[offset or 0 :][: limit or None]
@@ -110,14 +108,14 @@ class Text(NamedTuple):
     text: str
 
 
-Handler: TypeAlias = Callable[[Store, Call], Awaitable[Any]]
+type Handler = Callable[[Store, Call], Awaitable[Any]]
 
 
 def _integer(text: str) -> int | None:
     return int(text) if text.isascii() and text.isdecimal() and len(text) <= 10 else None
 
 
-async def _find_lasting(store: Store, find: Callable[[State], T]) -> T:
+async def _find_lasting[T](store: Store, find: Callable[[State], T]) -> T:
     """Look up what never changes. If the last known state has it, the cluster may be down."""
     try:
         state = await store.read(PATIENCE_S)

@@ -11,7 +11,7 @@ also raise Unanswered.
 """
 
 from collections.abc import Iterator, Sequence
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from .answers import Answers, Question
 from .errors import Code, RegistryError, invalid_schema
@@ -32,10 +32,8 @@ LEVELS: Final = (
 )
 MODES: Final = ("READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT")
 
-T = TypeVar("T")
 
-
-class Decision(NamedTuple, Generic[T]):
+class Decision[T](NamedTuple):
     """The records of a change, and its result."""
 
     changes: Sequence[Change]

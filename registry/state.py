@@ -9,7 +9,7 @@ Invariants:
 """
 
 from collections.abc import Iterator
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from .errors import Code, RegistryError
 from .records import (
@@ -36,10 +36,8 @@ DEFAULTS: Final[dict[SettingKind, Fields]] = {
     "MODE": {"mode": "READWRITE"},
 }
 
-Key = TypeVar("Key")
 
-
-class Index(Generic[Key]):
+class Index[Key]:
     """The versions that have something in common, also the soft-deleted ones."""
 
     def __init__(self) -> None:

@@ -23,7 +23,7 @@ For `UUID | str`, JSON alone does not tell a UUID from a string that looks like 
 import copy
 import inspect
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, Final, NamedTuple, TypeVar, cast
+from typing import Any, Final, NamedTuple, cast
 
 from ..client.comparison import SIMPLE
 from ..client.conversion import Conversion, Reading, unequal
@@ -43,8 +43,6 @@ _WITHOUT_NOTE: Final = Reading(was_plain=True)
 _AS_IN_0_12: Final = Reading(is_exact=False)
 _OTHER_TYPE: Final = object()
 _NEEDS_KEYWORD: Final = "a decorator may pass it to another parameter: pass it as a keyword"
-
-_Member = TypeVar("_Member", list[Any], dict[str, Any])
 
 
 class _Type(Conversion):
@@ -241,6 +239,8 @@ def _name_of(place: Place) -> str:
     return parameter.name if is_named else str(key + 1)
 
 
-def _member_of(members: Mapping[str, Any], name: str, empty: _Member) -> _Member:
+def _member_of[Member: (list[Any], dict[str, Any])](
+    members: Mapping[str, Any], name: str, empty: Member
+) -> Member:
     """Return a list or a dict in a job, which another program may have written wrongly."""
     return found if isinstance(found := members.get(name), type(empty)) else empty

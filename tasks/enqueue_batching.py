@@ -37,7 +37,7 @@ class EnqueueBatcher:
         self._running: set[object] = set()
         self._next: asyncio.Handle | None = None
 
-    def add(self, job: Job) -> "asyncio.Future[None]":
+    def add(self, job: Job) -> asyncio.Future[None]:
         """Queue a job for the next batch, and return a future that is done when it is stored.
 
         If the future is cancelled, the job may still be sent.
@@ -60,7 +60,7 @@ class EnqueueBatcher:
         elif not self._running:
             self._on_idle()
 
-    def _ended(self, calls: _Calls, task: "asyncio.Future[Sequence[BaseException | None]]") -> None:
+    def _ended(self, calls: _Calls, task: asyncio.Future[Sequence[BaseException | None]]) -> None:
         self._running.remove(task)
         for index, result in enumerate(calls):
             if task.cancelled():

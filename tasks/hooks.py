@@ -44,7 +44,7 @@ def require_hook(function: Any) -> None:
         raise TypeError(f"{usage}: {error}") from None
 
 
-def add_hook(
+def add_hook[H: Hook](
     hooks: MutableMapping[str, Hook], definitions: Definitions, task: str, function: H
 ) -> H:
     """Register `function` to be called for the dead letters of `task`, and return it.

@@ -12,13 +12,10 @@ from typing import (
     TYPE_CHECKING,
     Any,
     Final,
-    Generic,
     NoReturn,
-    ParamSpec,
     Protocol,
     Self,
     SupportsIndex,
-    TypeVar,
     cast,
 )
 from zoneinfo import ZoneInfo
@@ -35,8 +32,6 @@ from .timing import timing_of
 
 log = logging.getLogger("minikafka.tasks")
 
-P = ParamSpec("P")
-R = TypeVar("R")
 
 _FOR_CELERY: Final = {
     "delay": "call enqueue(...)",
@@ -61,7 +56,7 @@ class _Owner(Protocol):
     async def aenqueue_many(self, jobs: Iterable[Job]) -> None: ...
 
 
-class Task(Generic[P, R]):
+class Task[**P, R]:
     """A function that the workers of a queue run. A plain call runs it at once, without a job.
 
     Programs may read its function `func`, its `queue`, its `limits`, and the `origin` of its jobs.
@@ -122,7 +117,7 @@ class Task(Generic[P, R]):
         try:
             path = f"{self.func.__module__}:{self.func.__qualname__}"
             found = pkgutil.resolve_name(path)
-        except (AttributeError, ImportError, ValueError):
+        except AttributeError, ImportError, ValueError:
             return None
         # The copies from `using` share their parameters with the original.
         return path if getattr(found, "_parameters", None) is self._parameters else None
@@ -133,7 +128,7 @@ class Task(Generic[P, R]):
         run_after: datetime | timedelta | None = None,
         metadata: Mapping[str, object] | None = None,
         session: object = None,
-    ) -> "Task[P, R]":
+    ) -> Task[P, R]:
         """Return this task with other options for its jobs.
 
         `run_after` is a time with a zone, or a delay from each `enqueue`, within 366 days.

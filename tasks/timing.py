@@ -110,7 +110,7 @@ def _zone_of(timezone: object) -> tzinfo:
         raise TypeError(f"timezone must be a name or a ZoneInfo, not {timezone!r}")
     try:
         return ZoneInfo(timezone)
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         raise ValueError(
             f"timezone={timezone!r} is unknown: use a name such as 'Europe/Berlin', and install "
             "the package tzdata if this system has no time zones"

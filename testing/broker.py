@@ -17,7 +17,7 @@ import threading
 from collections.abc import Callable, Generator, Iterable, Mapping
 from pathlib import Path
 from re import compile
-from typing import TYPE_CHECKING, Final, Self, TypeAlias
+from typing import TYPE_CHECKING, Final, Self
 
 from ..broker.log import ownership
 from ..client.work.real_time import monotonic_s
@@ -44,7 +44,7 @@ TEST_PORT_LINE: Final = compile(r"minikafka test port: (\S+)")
 SECURE: Final = "--secure"
 READY_LINE: Final = compile(r"minikafka node \d+ ready: clients \S+:(\d+)")
 
-OnLine: TypeAlias = Callable[[int, str], None]
+type OnLine = Callable[[int, str], None]
 """Receives a broker's node id and a line of its log, in another thread."""
 
 
@@ -184,7 +184,7 @@ class Broker(ControlledKafka):
         return self._test_port_client
 
     @property
-    def _nodes(self) -> "list[Broker]":
+    def _nodes(self) -> list[Broker]:
         return [self]
 
     @property

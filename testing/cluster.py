@@ -14,7 +14,7 @@ import signal
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Self, TypeAlias
+from typing import TYPE_CHECKING, Self
 
 from ..hosting.layout import HOST, membership, node_directory, voter_count, why_unavailable
 from ..hosting.system.signals import SIGCONT, SIGKILL
@@ -29,12 +29,12 @@ from .state import ControlledKafka
 if TYPE_CHECKING:
     from ..broker.security.directory import SecurityDirectory
 
-Ports: TypeAlias = tuple[int, int]
+type Ports = tuple[int, int]
 """A broker's port for clients and its controller port."""
-Link: TypeAlias = tuple[int, int]
+type Link = tuple[int, int]
 """The ids of two nodes, in order."""
-Address: TypeAlias = tuple[str, int]
-Route: TypeAlias = Callable[[int, int, Address], Address]
+type Address = tuple[str, int]
+type Route = Callable[[int, int, Address], Address]
 """Returns where a node reaches another one: (its id, the other's id, the other's address)."""
 
 

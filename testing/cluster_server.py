@@ -26,7 +26,7 @@ from collections.abc import Callable, Generator, Mapping
 from contextlib import contextmanager, nullcontext
 from functools import partial
 from itertools import count
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from .broker import Broker, BrokerFailed
 from .cluster import Cluster, Link
@@ -34,7 +34,7 @@ from .faults import Fault
 from .json_server import BadInput, JsonServer, NotFound, find_route
 from .state import Snapshot
 
-Body: TypeAlias = dict[str, Any]
+type Body = dict[str, Any]
 
 
 class ClusterControl:

@@ -12,14 +12,14 @@ The brokers of a cluster share `cluster.faults`: a fault then begins in all of t
 
 from collections.abc import Iterable, Mapping
 from enum import StrEnum
-from typing import Any, Final, Literal, Self, TypeAlias, cast
+from typing import Any, Final, Literal, Self, cast
 
 from ..client.public_path import repr_in
 from ..client.work.real_time import block_for, monotonic_s
 from .controlled_node import ControlledNode
 from .notices import warn
 
-State: TypeAlias = tuple[ControlledNode, str, dict[str, Any]]
+type State = tuple[ControlledNode, str, dict[str, Any]]
 """A broker, the URL of its test port, and the latest description of a fault."""
 INTERNAL_OPTIONS: Final = ("ports", "peers")
 """The options by which a node finds the others; this module sets them."""
@@ -97,7 +97,7 @@ class Stage(StrEnum):
     REPEATED = "repeated"
 
     @classmethod
-    def latest(cls, *stages: str) -> "Stage":
+    def latest(cls, *stages: str) -> Stage:
         """Return the latest of these stages."""
         return [each for each in cls if each in stages][-1]
 

@@ -13,7 +13,7 @@ import logging
 import secrets
 from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus
-from typing import Any, Final, TypeAlias, TypeVar, cast
+from typing import Any, Final, cast
 
 from ..hosting.http_server import HttpServer, Limits, Request, Response
 
@@ -21,10 +21,9 @@ HOST: Final = "127.0.0.1"
 LIMITS: Final = Limits(head_bytes=64 << 10, body_bytes=1 << 20)
 MAX_DEPTH: Final = 32
 
-Answer: TypeAlias = Callable[[str, str, dict[str, Any]], Awaitable[Any]]
+type Answer = Callable[[str, str, dict[str, Any]], Awaitable[Any]]
 """Receives the method, the path without the token, and the body; returns the response."""
 
-T = TypeVar("T")
 log = logging.getLogger("minikafka.testing")
 
 
@@ -40,7 +39,7 @@ class NotFound(BadInput):
     status = HTTPStatus.NOT_FOUND
 
 
-def find_route(routes: Mapping[str, T], method: str, path: str) -> tuple[T, list[str]]:
+def find_route[T](routes: Mapping[str, T], method: str, path: str) -> tuple[T, list[str]]:
     """Return the value for a request, and the parts of its path that stand for ID in the route.
 
     Raises NotFound with the known requests.

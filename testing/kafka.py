@@ -13,7 +13,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from contextlib import AbstractContextManager
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from ..client.options.security_options import security_options_of
 from ..client.public_path import repr_in
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ..client.record import ConsumerRecord, RecordMetadata
     from .client import Client
 
-Data: TypeAlias = bytes | str | None
+type Data = bytes | str | None
 READ_TIMEOUT_S: Final = 30.0
 WAIT_S: Final = 0.02
 MIN_REQUEST_S: Final = 5.0

@@ -11,9 +11,9 @@ A value follows from its number, so the ledger keeps two bytes per record and no
 """
 
 from collections.abc import Callable, Hashable, Iterable
-from typing import Final, Literal, NamedTuple, TypeAlias, get_args
+from typing import Final, Literal, NamedTuple, get_args
 
-FaultKind: TypeAlias = Literal["lost", "duplicated", "out of order", "changed"]
+FaultKind = Literal["lost", "duplicated", "out of order", "changed"]
 FAULT_KINDS: Final[tuple[FaultKind, ...]] = get_args(FaultKind)
 
 

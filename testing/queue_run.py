@@ -12,7 +12,7 @@ from collections.abc import Callable, Coroutine, Generator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import Context, copy_context
 from queue import Empty
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from ..client.blocking.background_loop import background_loop
 from ..client.record import ConsumerRecord
@@ -33,8 +33,6 @@ STOP_TIMEOUT_S: Final = 0.1
 MAX_PROBES: Final = 5
 SHORT_PAUSE_S: Final = 1.0
 """After a `Pause` that asks for no more time than this, a run probes at once."""
-
-T = TypeVar("T")
 
 
 class RunResult(NamedTuple):
@@ -190,7 +188,7 @@ def _hand_over(queue: Queue, calls: ThreadQueue[Call], record: ConsumerRecord) -
     raise Postpone(after_s=after_s or SHORT_PAUSE_S)
 
 
-def run_in_kit_loop(coroutine: Coroutine[Any, Any, T], context: Context | None = None) -> T:
+def run_in_kit_loop[T](coroutine: Coroutine[Any, Any, T], context: Context | None = None) -> T:
     """Run a coroutine in a loop that outlives the test, as the clients in a module's globals do."""
     run = functools.partial(_runner_of(os.getpid(), threading.get_ident()).run, context=context)
     if not _is_in_loop():

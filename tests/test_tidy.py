@@ -493,8 +493,6 @@ def provides(distributions: set[str], package: str) -> bool:
     """Whether a top-level package is Python's, ours, or in one of the distributions."""
     if package in sys.stdlib_module_names or package in ("", "minikafka"):
         return True
-    if package == "annotationlib":  # Python has it since 3.14.
-        return True
     carriers = packages_of_distributions().get(package, [package])
     return any(each.lower().replace("_", "-") in distributions for each in carriers)
 

@@ -39,7 +39,7 @@ import math
 from collections import deque
 from collections.abc import Awaitable, Callable
 from struct import Struct
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from .. import __version__
 from ..protocol.api import ApiKey, api_name
@@ -91,7 +91,6 @@ _FETCH_KEYS: Final = (ApiKey.FETCH, ApiKey.SHARE_FETCH)
 _MAX_CORRELATION_ID: Final = 2**31 - 1
 _UNSUPPORTED_VERSION: Final = int(ErrorCode.UNSUPPORTED_VERSION)
 
-T = TypeVar("T")
 LogIn = Callable[["Connection", int], Awaitable[int]]
 """Authenticates within a timeout in ms; returns the lifetime of the session in ms, or 0."""
 
@@ -253,7 +252,7 @@ class Connection(asyncio.BufferedProtocol):
             return False
         return True
 
-    async def request(
+    async def request[T](
         self, request: object, response_class: type[T], timeout_ms: int, version: int | None = None
     ) -> T:
         """Send a request and return the response; see the module for errors.
@@ -264,7 +263,7 @@ class Connection(asyncio.BufferedProtocol):
             request, response_class, timeout_ms, version, waits_for_quota=False
         )
 
-    def submit(
+    def submit[T](
         self,
         request: object,
         response_class: type[T],
@@ -407,7 +406,7 @@ class Connection(asyncio.BufferedProtocol):
         async with asyncio.timeout(timeout_ms / 1000):
             await self.authenticate(log_in, timeout_ms)
 
-    def _send_held(self, renewal: "asyncio.Task[None]") -> None:
+    def _send_held(self, renewal: asyncio.Task[None]) -> None:
         """Go on after a renewal. If it has failed, the next connection reports the reason."""
         self._renewal = None
         error = "it was cancelled" if renewal.cancelled() else renewal.exception()

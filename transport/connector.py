@@ -234,7 +234,7 @@ class Connector:
 
         try:
             connection = await self.connect(host, port)
-        except (HungUp, AuthenticationFailed):
+        except HungUp, AuthenticationFailed:
             return None
         try:
             offered = await mechanisms_of(connection, "", DIAGNOSIS_TIMEOUT_MS)

@@ -3,13 +3,10 @@
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
-from typing import Any, TypeVar
-
-Choice = TypeVar("Choice")
-Result = TypeVar("Result")
+from typing import Any
 
 
-async def first_success(
+async def first_success[Choice, Result](
     attempt: Callable[[Choice], Coroutine[Any, Any, Result]],
     choices: Sequence[Choice],
     step_s: float,
@@ -42,6 +39,8 @@ async def first_success(
             task.add_done_callback(partial(_discard_result, discard))
 
 
-def _discard_result(discard: Callable[[Result], object], task: "asyncio.Task[Result]") -> None:
+def _discard_result[Result](
+    discard: Callable[[Result], object], task: asyncio.Task[Result]
+) -> None:
     if not task.cancelled() and task.exception() is None:
         discard(task.result())

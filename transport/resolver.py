@@ -47,7 +47,7 @@ class _Name:
         """When the addresses are forgotten, if the name has been reported as unknown."""
         self.has_warned = False
 
-    def note_outcome(self, look_up: "asyncio.Future[list[Any]]") -> None:
+    def note_outcome(self, look_up: asyncio.Future[list[Any]]) -> None:
         """Remember the answer of a look-up that has ended."""
         if look_up.cancelled():
             return
@@ -139,7 +139,7 @@ class Resolver:
             name = self._names[host] = _Name()
         return name
 
-    def _look_up(self, host: str) -> "asyncio.Future[list[Any]]":
+    def _look_up(self, host: str) -> asyncio.Future[list[Any]]:
         """Return this event loop's look-up that is running or fresh, or else start one."""
         loop, name = asyncio.get_running_loop(), self._name(host)
         look_up, is_fresh = name.look_up, loop.time() < name.answered_s + FRESH_S
@@ -150,5 +150,5 @@ class Resolver:
         return look_up
 
 
-def _has_answer(look_up: "asyncio.Future[list[Any]]") -> bool:
+def _has_answer(look_up: asyncio.Future[list[Any]]) -> bool:
     return look_up.done() and not look_up.cancelled() and look_up.exception() is None

@@ -15,7 +15,7 @@ import logging
 import os
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ..hosting.system.sockets import send_file, send_vector
 from ..protocol.primitives import Buffer
@@ -67,7 +67,6 @@ class FileRange(Protocol):
 
 
 Chunk = Buffer | FileRange
-AnyChunk = TypeVar("AnyChunk", bound=Chunk)
 
 
 class SendBuffer(Protocol):
@@ -265,7 +264,7 @@ class SocketSendBuffer:
                 self._remove_sent(self._write_some())
         except BlockingIOError:
             self._watch_socket()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             self._abort()
         else:
             if self._writer_descriptor >= 0:
@@ -286,7 +285,7 @@ class SocketSendBuffer:
             sent = send_file(self._descriptor, head.file.fileno(), head.position + start, size)
             if sent == 0 < size:
                 raise OSError("the file is shorter than the range to send")
-        except (BlockingIOError, ConnectionError):
+        except BlockingIOError, ConnectionError:
             raise
         except OSError:
             _read_range(head, start, min(size, PIECE_BYTES))  # Its owner learns of a bad file.
@@ -345,7 +344,7 @@ def _ignore_drain() -> None:
     """Do nothing: this replaces the `on_drain` callback of a closed connection."""
 
 
-def join_neighbours(chunks: Sequence[AnyChunk]) -> list[AnyChunk | bytes]:
+def join_neighbours[AnyChunk: Chunk](chunks: Sequence[AnyChunk]) -> list[AnyChunk | bytes]:
     """Join adjacent small chunks; keep large ones and ranges of files."""
     joined: list[AnyChunk | bytes] = []
     small: list[Buffer] = []

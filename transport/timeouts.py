@@ -2,12 +2,9 @@
 
 import asyncio
 from collections.abc import Awaitable, Iterator
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-async def wait_in_steps(work: Awaitable[T], steps_s: Iterator[float]) -> T:
+async def wait_in_steps[T](work: Awaitable[T], steps_s: Iterator[float]) -> T:
     """Return the result of `work`; raises TimeoutError when the last step has passed.
 
     Each step is a time in seconds. The next one is taken from `steps_s` when it has passed, so a

@@ -136,7 +136,7 @@ def _format_json(text: str, max_bytes: int) -> str | None:
         return None
     try:
         return _format(json.loads(text, parse_float=_exact, object_pairs_hook=_unique), max_bytes)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 
@@ -154,7 +154,7 @@ def _format_msgpack(data: bytes, max_bytes: int) -> str | None:
             data, strict_map_key=False, object_pairs_hook=_unique
         )
         return _format(value, max_bytes)
-    except (ValueError, TypeError, RecursionError, msgpack.UnpackException):
+    except ValueError, TypeError, RecursionError, msgpack.UnpackException:
         # A TypeError: the key of a map is an array or a map.
         return None
 

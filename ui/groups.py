@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Iterable
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..client.admin import AdminClient, GroupListing
 from ..client.administration.permissions import if_allowed
@@ -28,7 +28,7 @@ from .reading import (
     partitions_in,
 )
 
-Groups: TypeAlias = dict[str, tuple[GroupListing, Positions]]
+type Groups = dict[str, tuple[GroupListing, Positions]]
 """Groups with their positions, by group id."""
 
 MAX_READERS: Final = 5

@@ -92,7 +92,7 @@ class LiveReader:
                 self._reader.forget_leaders()
             try:
                 await self._reader.find_partition(topic, index)  # This updates `partition` too.
-            except (CannotConnect, KafkaTimeout):
+            except CannotConnect, KafkaTimeout:
                 continue  # The last state stays.
             tracker.follow_metadata(id_of(cluster.topics[topic]))
 
@@ -187,7 +187,7 @@ async def _movements_of(
             found = await partition.movements(next_sequence)
     except UnsupportedByCluster:
         raise
-    except (KafkaError, TimeoutError):
+    except KafkaError, TimeoutError:
         return None
     return found if found.leader_id == leader else None
 

@@ -18,7 +18,7 @@ from collections import defaultdict
 from collections.abc import AsyncGenerator, Iterator, Mapping, Sequence
 from heapq import merge, nlargest
 from math import inf
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from ..client.consumer import Consumer, IsolationLevel
 from ..client.errors import KafkaError, KafkaTimeout
@@ -32,7 +32,7 @@ from . import content
 from .reading import CLIENT_ID, REQUEST_TIMEOUT_MS, ClusterReader, Fields
 from .span import Offsets, Span, Window, format_offsets, parse_offsets
 
-Decoded: TypeAlias = Sequence[bytes | None]
+type Decoded = Sequence[bytes | None]
 """The key and the value of a record as JSON, where a schema fits them."""
 
 DEFAULT_PAGE_RECORDS: Final = 50

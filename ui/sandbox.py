@@ -9,7 +9,7 @@ import logging
 import secrets
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 from ..client.admin import AdminClient, NewTopic
 from ..client.administration.positions import find_group
@@ -22,8 +22,6 @@ from ..protocol.errors import (
     UnknownTopicOrPartition,
 )
 from ..protocol.topic_partition import TopicPartition
-
-T = TypeVar("T")
 
 PARTITIONS: Final = 3
 MAX_REPLICAS: Final = 3
@@ -55,7 +53,7 @@ class Sandbox:
             # This fails if the topic exists, so a sandbox never takes over a user's topic.
             await admin.create_topics([NewTopic(name, PARTITIONS, replicas, dict(configs))])
             (created,) = await once_known(lambda: admin.describe_topics([name]))
-        except (CannotConnect, KafkaTimeout, RequestTimedOut):
+        except CannotConnect, KafkaTimeout, RequestTimedOut:
             log.warning("the cluster has not confirmed topic %s; if it appears, delete it", name)
             raise
         return cls(name, created.id, tuple(f"{each}-{suffix}" for each in groups))
@@ -84,7 +82,7 @@ async def close_in_time(end: Awaitable[object], find_left: Callable[[], Sandbox 
         log.warning(message, left.topic, " and ".join(left.group_ids))
 
 
-async def once_known(request: Callable[[], Awaitable[T]]) -> T:
+async def once_known[T](request: Callable[[], Awaitable[T]]) -> T:
     """Repeat a request about a new topic, because brokers learn of it one after the other."""
     return await _repeat(request, UnknownTopicOrPartition)
 
@@ -102,7 +100,7 @@ async def _delete_group(admin: AdminClient, group_id: str) -> None:
         await _repeat(attempt, NonEmptyGroup)
 
 
-async def _repeat(request: Callable[[], Awaitable[T]], passing: type[KafkaError]) -> T:
+async def _repeat[T](request: Callable[[], Awaitable[T]], passing: type[KafkaError]) -> T:
     for _ in range(MAX_RETRIES):
         with contextlib.suppress(passing):
             return await request()

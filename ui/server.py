@@ -70,7 +70,7 @@ import socket
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeAlias, cast
+from typing import Any, Final, NamedTuple, cast
 
 from aiohttp import ClientError, ClientSession, ClientTimeout, web
 
@@ -101,7 +101,7 @@ from .span import parse_offsets
 from .streams import Streams
 from .topics import TopicReader
 
-Handler: TypeAlias = Callable[[web.Request], Awaitable[web.StreamResponse]]
+type Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 STATIC: Final = Path(__file__).with_name("static")
 MAX_REQUEST_BYTES: Final = 4 << 20
@@ -471,7 +471,7 @@ async def _read_metrics(session: ClientSession, address: str) -> str | None:
     try:
         async with session.get(f"http://{address}/metrics") as page:
             return await page.text() if page.ok else None
-    except (ClientError, TimeoutError):
+    except ClientError, TimeoutError:
         return None
 
 

@@ -9,11 +9,10 @@ before and after this one begin.
 """
 
 from collections.abc import Mapping
-from typing import TypeAlias
 
-Offsets: TypeAlias = dict[int, int]
+type Offsets = dict[int, int]
 """An offset for each partition."""
-Window: TypeAlias = dict[int, tuple[int, int]]
+type Window = dict[int, tuple[int, int]]
 """For each partition the offsets to read, without the second one."""
 
 

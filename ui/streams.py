@@ -43,7 +43,7 @@ class Streams:
                     await response.write(_encode(name, value))
                     async for value in values:
                         await response.write(_encode(name, value))
-                except (KafkaError, ConnectionError):
+                except KafkaError, ConnectionError:
                     pass  # The page sends the request again.
                 except Exception:
                     log.exception("cannot continue %s", request.path)

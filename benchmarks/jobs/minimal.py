@@ -5,7 +5,7 @@ import socket
 from collections.abc import Callable, Generator
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 from minikafka.protocol.crc32c import crc32c
 
@@ -17,7 +17,7 @@ FIRST_READ_BYTES: Final = 128 << 10
 MAX_FRAME_BYTES: Final = 2 << 20
 RESPONSE: Final = SIZE.pack(56) + bytes(56)
 
-Server: TypeAlias = Callable[[socket.socket, int], None]
+type Server = Callable[[socket.socket, int], None]
 
 
 def serve(pipe: Connection, server: Server, directory: str) -> None:

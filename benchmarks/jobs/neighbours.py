@@ -8,7 +8,7 @@ import json
 import time
 from collections.abc import Callable
 from multiprocessing.connection import Connection
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
 
@@ -21,7 +21,7 @@ KEYS: Final = 200_000
 CHUNK_RECORDS: Final = 1_000
 MAX_QUEUED_RECORDS: Final = 100_000  # librdkafka's default
 
-Settings: TypeAlias = dict[str, Any]
+type Settings = dict[str, Any]
 
 
 def load(pipe: Connection, settings: Settings, topic: str, seconds: float) -> None:

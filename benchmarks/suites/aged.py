@@ -31,7 +31,7 @@ from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import replace
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final
 
 from minikafka import TopicPartition
 from minikafka.broker.coordinator.registry import INTERNAL_TOPICS
@@ -70,7 +70,7 @@ SHORT_RETENTION: Final = {
     "transaction.remove.expired.transaction.cleanup.interval.ms": "1000",
 }
 
-Operation: TypeAlias = Callable[[Cluster], object]
+type Operation = Callable[[Cluster], object]
 
 
 def _history(cluster: Cluster, effort: Effort) -> History:

@@ -42,7 +42,7 @@ def _measure(cluster: Cluster, plan: Plan) -> dict[str, float]:
     ):
         try:
             return sender.receive()
-        except (KeyboardInterrupt, TimeoutError):
+        except KeyboardInterrupt, TimeoutError:
             os.kill(sender.pid, signal.SIGTERM)  # If it were killed, its workers would stay.
             sender.pipe.poll(STOP_S)
             raise

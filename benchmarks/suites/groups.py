@@ -65,7 +65,7 @@ class Member(threading.Thread):
         self._consumer = Consumer(settings)
         self._consumer.subscribe([topic], on_assign=self._assign, on_revoke=self._revoke)
 
-    def __enter__(self) -> "Member":
+    def __enter__(self) -> Member:
         self.start()
         return self
 

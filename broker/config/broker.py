@@ -995,7 +995,7 @@ class BrokerConfig:
     """Whether the system reserves file names such as `aux.txt`; the node finds this out."""
 
     @staticmethod
-    def parse(values: Mapping[str, str | None]) -> "BrokerConfig":
+    def parse(values: Mapping[str, str | None]) -> BrokerConfig:
         """Read the options from texts by name; raises ConfigError."""
         general = in_milliseconds(values)
         own: list[ListenerOption] = []
@@ -1007,7 +1007,7 @@ class BrokerConfig:
         given = frozenset(map(option_name, arguments))
         return BrokerConfig(**arguments, listener_options=tuple(own), given=given)
 
-    def of_listener(self, listener: str, mechanism: str = "") -> "BrokerConfig":
+    def of_listener(self, listener: str, mechanism: str = "") -> BrokerConfig:
         """Return the options that apply to a listener, or to one of its SASL mechanisms."""
         own = [each for each in self.listener_options if each.is_for(listener, mechanism)]
         own.sort(key=lambda each: each.mechanism)  # The more specific one comes last, and counts.

@@ -75,7 +75,7 @@ class GroupConfig:
     share_session_timeout_ms: int = inherited(BrokerConfig, "group.share.session.timeout.ms")
 
     @staticmethod
-    def over(broker: BrokerConfig, arguments: Mapping[str, Any]) -> "GroupConfig":
+    def over(broker: BrokerConfig, arguments: Mapping[str, Any]) -> GroupConfig:
         """Create a group's options from its own values by field name, within the limits."""
         values = inherited_values(GroupConfig, broker) | dict(arguments)
         for field in arguments:

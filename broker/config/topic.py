@@ -90,7 +90,7 @@ class TopicConfig:
     unclean_leader_election_enable: bool = inherited(BrokerConfig, "unclean.leader.election.enable")
 
     @staticmethod
-    def of(broker: BrokerConfig, overrides: Mapping[str, str | None]) -> "TopicConfig":
+    def of(broker: BrokerConfig, overrides: Mapping[str, str | None]) -> TopicConfig:
         """Create a topic's options: `overrides`, and the broker's for the rest.
 
         The topic's own options are texts by name. Raises ConfigError.
@@ -98,7 +98,7 @@ class TopicConfig:
         return TopicConfig.over(broker, read_options(TopicConfig, overrides))
 
     @staticmethod
-    def over(broker: BrokerConfig, arguments: Mapping[str, Any]) -> "TopicConfig":
+    def over(broker: BrokerConfig, arguments: Mapping[str, Any]) -> TopicConfig:
         """Create a topic's options like `of`, from its own values by field name."""
         return TopicConfig(**inherited_values(TopicConfig, broker) | dict(arguments))
 

@@ -43,7 +43,7 @@ class CommandResult:
         """Return the error message, or the meaning of the error code; None for success."""
         return self.message or (self.error_code.message if self.error_code else None)
 
-    def without_records(self) -> "CommandResult":
+    def without_records(self) -> CommandResult:
         """Return the same result without records, for requests that only validate."""
         return replace(self, records=[])
 

@@ -182,7 +182,7 @@ class Controller:
         on_failure: Callable[[Exception], None] = _raise,
         before_request: Callable[[], None] = lambda: None,
         is_damaged: bool = False,
-    ) -> "Controller":
+    ) -> Controller:
         """Open the metadata log, and apply the records that are known to be committed.
 
         Raises CorruptLog, CorruptCheckpoint and ForeignDirectory, and changes nothing in these
@@ -402,7 +402,7 @@ class Controller:
         """Like `submit`, for the background tasks of nodes, which clients must not crowd out."""
         try:
             return await self._enqueue(command)
-        except (StorageError, ControllerUnavailable):  # The node has reported it, or is stopping.
+        except StorageError, ControllerUnavailable:  # The node has reported it, or is stopping.
             return self._refuse()
 
     async def _enqueue(self, command: Command | LongCommand) -> CommandResult:

@@ -36,7 +36,7 @@ class Report(NamedTuple):
     is_torn: bool
     details: LogDetails
 
-    def continues(self, other: "Report") -> bool:
+    def continues(self, other: Report) -> bool:
         """Return whether this log has all records of the other, even if a bit of an epoch flipped.
 
         It must reach the same offset, have the other's last epoch before its own last batch, and

@@ -14,7 +14,6 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from itertools import count
-from typing import Generic, TypeVar
 
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
@@ -26,12 +25,10 @@ from ..runtime.tasks import restarting, start_task
 from .node_parts import NodeParts
 from .shard import Done, Shard
 
-ShardT = TypeVar("ShardT", bound=Shard)
-
 log = logging.getLogger("minikafka.coordinator")
 
 
-class Coordinator(ABC, Generic[ShardT]):
+class Coordinator[ShardT: Shard](ABC):
     """The shards of an internal topic that this node leads.
 
     `Coordinators` creates a subclass with one argument, the `NodeParts`.

@@ -31,7 +31,7 @@ class NodeParts:
     config: BrokerConfig
     image: "Image"
     """The cluster's metadata, which is always up to date."""
-    group_config: Callable[[str], "GroupConfig"]
+    group_config: "Callable[[str], GroupConfig]"
     """Returns the current options of a group by its id."""
     replicas: ReplicaManager
     confirmations: Confirmations

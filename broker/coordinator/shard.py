@@ -24,7 +24,7 @@ import asyncio
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import read_marker
@@ -52,9 +52,8 @@ NO_DEADLINE_MS = 2**53
 """Timeout of an append that is awaited until the replicas and the disk report its result, however
 late."""
 
-T = TypeVar("T")
-KeyValue: TypeAlias = tuple[bytes, bytes | None]
-Done: TypeAlias = Callable[[ErrorCode], None]
+type KeyValue = tuple[bytes, bytes | None]
+type Done = Callable[[ErrorCode], None]
 
 log = logging.getLogger("minikafka.coordinator")
 
@@ -166,7 +165,7 @@ class Shard(ABC):
         # call then has nothing left to do.
         self._replicas.settle_soon()
 
-    def sweep(self, keys: Iterable[T], visit: Callable[[T], Iterable[Write]]) -> Steps[None]:
+    def sweep[T](self, keys: Iterable[T], visit: Callable[[T], Iterable[Write]]) -> Steps[None]:
         """Append what `visit` returns for each of these keys, which may be gone by its turn.
 
         The work ends early if the shard may no longer be changed; its successor does it again.
@@ -184,7 +183,7 @@ class Shard(ABC):
                 self._append_together(batch)
             yield entries
 
-    def batches(
+    def batches[T](
         self, items: Iterable[T], entries_of: Callable[[T], Iterable[KeyValue]]
     ) -> list[list[T]]:
         """Split items into runs whose records fit into one batch."""

@@ -13,18 +13,16 @@ state.
 
 from collections.abc import Iterator, Mapping
 from heapq import merge
-from typing import Any, Generic, TypeAlias, TypeVar
+from typing import Any
 
 NO_PRODUCER_ID = -1
 """Stands for the producer id of a record outside of transactions."""
 
-KeyT = TypeVar("KeyT")
-ValueT = TypeVar("ValueT")
-Placed: TypeAlias = tuple[int, ValueT]
+type Placed[ValueT] = tuple[int, ValueT]
 """A value, and the position of its record in the log."""
 
 
-class Table(Generic[KeyT, ValueT]):
+class Table[KeyT, ValueT]:
     """The newest value of each key, and the pending values of open transactions.
 
     Call `add` and `end_transaction` in the order of the log.

@@ -9,7 +9,6 @@ transactions. A marker ends the transaction in all groups to which its producer 
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ZERO_UUID
@@ -211,5 +210,5 @@ class GroupShard(CompactedShard):
             state.empty_since_ms = saved.current_state_timestamp
 
 
-FindShard: TypeAlias = Callable[[str], GroupShard | ErrorCode]
+type FindShard = Callable[[str], GroupShard | ErrorCode]
 """Returns the shard of a group id, or an error for the client."""

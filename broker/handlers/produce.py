@@ -77,7 +77,7 @@ def handle(
     exchange: Exchange,
     request: ProduceRequest,
     context: Context,
-    wait: "ProduceWait | None" = None,
+    wait: ProduceWait | None = None,
 ) -> None:
     """Pass each batch to its partition, and respond when all are acknowledged.
 
@@ -97,7 +97,7 @@ def handle(
 
 
 def _append_batches(
-    exchange: Exchange, request: ProduceRequest, context: Context, wait: "ProduceWait"
+    exchange: Exchange, request: ProduceRequest, context: Context, wait: ProduceWait
 ) -> Sliced:
     """Check and stage the batches of a request, and let it wait for their write."""
     replicas = context.replicas

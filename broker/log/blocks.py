@@ -64,7 +64,7 @@ class BlockChecksums:
         self.full += bytes(count * ENTRY_BYTES)
         self._last, self._room_bytes = None if rest_bytes else 0, block_bytes - rest_bytes
 
-    def truncated(self, size_bytes: int) -> "BlockChecksums":
+    def truncated(self, size_bytes: int) -> BlockChecksums:
         """Return the checksums that are left when the file is cut to this size."""
         kept = self.full[: size_bytes // self._block_bytes * ENTRY_BYTES]
         return BlockChecksums(self._block_bytes, bytes(kept), size_bytes)

@@ -54,7 +54,7 @@ import struct
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise, starmap
-from typing import NamedTuple, TypeAlias, TypeVar, cast
+from typing import NamedTuple, cast
 
 from ...protocol.crc32c import crc32c
 from .files import CorruptLog, Files
@@ -69,9 +69,8 @@ PARTITION_METADATA = "partition.metadata"
 META_PROPERTIES = "meta.properties"
 CLEAN_SHUTDOWN = ".kafka_cleanshutdown"
 
-PartitionOffsets: TypeAlias = Mapping[TopicPartition, int]
+type PartitionOffsets = Mapping[TopicPartition, int]
 """One offset for each partition, by (topic, index)."""
-Content = TypeVar("Content")
 
 _OFFSET_LINE = re.compile(r"(\S+)\s+(\d{1,10})\s+(\d{1,19})", re.ASCII)  # topic partition offset
 _EPOCH_LINE = re.compile(r"(\d{1,10})\s+(\d{1,19})", re.ASCII)  # epoch, start offset
@@ -109,7 +108,7 @@ class ProducerEntry(NamedTuple):
     current_transaction_first_offset: int = -1
 
 
-def load(files: Files, path: str, decode: Callable[[bytes], Content]) -> Content | None:
+def load[Content](files: Files, path: str, decode: Callable[[bytes], Content]) -> Content | None:
     """Return the decoded content of the file at `path`; None if it does not exist.
 
     Raises CorruptCheckpoint, with the path, if the content is invalid or unreadable.
@@ -167,7 +166,7 @@ def decode_clean_shutdown(data: bytes) -> int | None:
     """
     try:
         content = cast("object", json.loads(data))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     fields = cast("dict[str, object]", content) if isinstance(content, dict) else {}
     broker_epoch = fields.get("brokerEpoch")
@@ -278,7 +277,7 @@ def decode_uuid(text: str) -> bytes:
     """Return the 16 bytes of an id that `encode_uuid` has written; raises CorruptCheckpoint."""
     try:
         uuid = base64.b64decode(text + "==", altchars=b"-_", validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         uuid = b""
     if len(uuid) != _UUID_BYTES:
         raise CorruptCheckpoint(f"invalid UUID {text!r}")

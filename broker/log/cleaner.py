@@ -47,7 +47,6 @@ After step 3 they belong to the log, and the next compaction or start does step 
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import closing, suppress
 from functools import partial
-from typing import TypeAlias
 
 from ...protocol.batch import BatchHeader, read_header
 from ...protocol.primitives import Buffer
@@ -59,7 +58,7 @@ from .segment import CLEANED_ENDING, SWAP_ENDING, Batch, Segment, add_to_fingerp
 WRITE_BYTES = 256 * 1024
 """Compacted batches are collected until they have this size, and then written together."""
 
-CompactionSteps: TypeAlias = Generator[Sequence[File | str], None, None]
+type CompactionSteps = Generator[Sequence[File | str]]
 """The steps of a compaction. Each yields the files to flush before the next one; PAUSE if there are
 none."""
 

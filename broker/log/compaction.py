@@ -46,7 +46,7 @@ Tombstones and markers stay beyond their delete horizon while a replica may not 
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from hashlib import blake2b
-from typing import NamedTuple, Protocol, TypeAlias, TypeVar
+from typing import NamedTuple, Protocol
 
 from ...protocol.batch import CONTROL_BIT, MAX_BATCH_OFFSETS, TRANSACTIONAL_BIT, BatchHeader
 from ...protocol.markers import read_marker
@@ -56,7 +56,7 @@ from ...protocol.rewrite import BatchRewriter, empty_batch, rewrite, unlink_bloc
 from .aborted import AbortedTransaction, encode_aborted
 from .retention import RetainedSegment
 
-Pause: TypeAlias = tuple[()]
+type Pause = tuple[()]
 PAUSE: Pause = ()
 """Yielded by a compaction between two steps, so that the event loop can serve requests."""
 DIGEST_BYTES = 16
@@ -78,9 +78,6 @@ class CompactedSegment(RetainedSegment, Protocol):
     def first_timestamp(self) -> int:
         """The max timestamp of the segment's first batch, or -1."""
         ...
-
-
-SomeSegment = TypeVar("SomeSegment", bound=CompactedSegment)
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,7 +146,9 @@ def _holds_older(segments: Sequence[CompactedSegment], oldest_ms: int) -> bool:
     return oldest_ms > 0 and any(0 < each.first_timestamp < oldest_ms for each in segments)
 
 
-def group_segments(segments: Sequence[SomeSegment], max_bytes: int) -> list[list[SomeSegment]]:
+def group_segments[SomeSegment: CompactedSegment](
+    segments: Sequence[SomeSegment], max_bytes: int
+) -> list[list[SomeSegment]]:
     """Return the segments in groups; compaction merges each group into one segment."""
     groups: list[list[SomeSegment]] = []
     group_bytes = 0

@@ -283,12 +283,12 @@ class Indexes:
         """Add an entry for the largest timestamp, as Kafka does when a segment is closed."""
         self.times.append(self.largest)
 
-    def has_same_entries(self, other: "Indexes") -> bool:
+    def has_same_entries(self, other: Indexes) -> bool:
         """Return whether the files of both would be equal."""
         is_same_times = bytes(self.times) == bytes(other.times)
         return is_same_times and bytes(self.offsets) == bytes(other.offsets)
 
-    def has_more_times_than(self, other: "Indexes") -> bool:
+    def has_more_times_than(self, other: Indexes) -> bool:
         """Return whether only additional time entries differ: each clean shutdown adds one."""
         is_longer = len(self.times) > len(other.times) and self.largest == other.largest
         return is_longer and bytes(self.offsets) == bytes(other.offsets)

@@ -51,7 +51,7 @@ def load(files: Files, data_dir: str) -> LastRun:
     """Return what the last run has saved."""
     try:
         content: Any = json.loads(files.read_bytes(f"{data_dir}/{LAST_RUN}"))
-    except (FileNotFoundError, CorruptLog, ValueError, RecursionError):
+    except FileNotFoundError, CorruptLog, ValueError, RecursionError:
         return _UNKNOWN_RUN
     match content:
         case {"flush": str(flush), "boot_id": str(boot_id), "release": str(release)}:

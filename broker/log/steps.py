@@ -4,10 +4,10 @@ A running node serves requests between the steps. A start and a command use `run
 """
 
 from collections.abc import Callable, Generator
-from typing import TypeAlias, TypeVar
+from typing import TypeVar
 
 Result = TypeVar("Result")
-LogSteps: TypeAlias = Generator[int, None, Result]
+type LogSteps[Result] = Generator[int, None, Result]
 """Work on a log that yields the offset that it has reached, and returns a result."""
 
 STEP_BYTES = 1 << 20
@@ -20,7 +20,7 @@ def ignore_progress(offset: int) -> None:
     """Do nothing after a step."""
 
 
-def run_through(
+def run_through[Result](
     steps: LogSteps[Result], on_step: Callable[[int], None] = ignore_progress
 ) -> Result:
     """Run all steps without a pause, and return their result."""

@@ -8,11 +8,10 @@ ACLs there are.
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Set
-from typing import TypeAlias
 
 from ...protocol.acls import WILDCARD, Acl, AclFilter, PatternType, ResourceType
 
-_Pattern: TypeAlias = tuple[ResourceType, PatternType, str]
+type _Pattern = tuple[ResourceType, PatternType, str]
 
 
 class AclTable:

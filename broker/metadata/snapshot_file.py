@@ -91,5 +91,5 @@ class SnapshotFile:
             return self._files.read_bytes(self._path)
         except OutOfDescriptors:
             raise  # The file may be intact.
-        except (FileNotFoundError, CorruptLog, StorageError):
+        except FileNotFoundError, CorruptLog, StorageError:
             return b""

@@ -18,7 +18,7 @@ continues where the last one ended, and a timestamp is remembered for a while.
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from ...hosting.exposition import Family, Page, format_labels
 from ...protocol.batch import HEADER_BYTES, read_header
@@ -42,7 +42,7 @@ MAX_BATCHES: Final = 200
 REMEMBER_MS: Final = 60_000
 """Limited, because retention or compaction may remove the record."""
 
-Position: TypeAlias = tuple[TopicPartition, int]
+type Position = tuple[TopicPartition, int]
 """A partition and an offset."""
 
 
@@ -190,7 +190,7 @@ async def committed_readers(page: Page, groups: Iterable[GroupState]) -> list[Re
 
 async def share_readers(
     page: Page,
-    states: Iterable[tuple["SharePartitionKey", "ShareState"]],
+    states: "Iterable[tuple[SharePartitionKey, ShareState]]",
     topic_names: Mapping[bytes, str],
 ) -> list[Reader]:
     """Return the start offsets in these states, except where a group has not fetched yet."""
@@ -211,7 +211,7 @@ def _read_batch(partition: Partition, offset: int) -> Batch | None:
         if found is None:
             return None
         header = read_header(found.file.pread(HEADER_BYTES, found.position))
-    except (OffsetOutOfRange, CorruptLog, StorageError):
+    except OffsetOutOfRange, CorruptLog, StorageError:
         return None
     aborted = partition.log.aborted.between(header.base_offset, header.next_offset)
     read = partial(found.file.pread, header.size_bytes, found.position)

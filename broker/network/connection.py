@@ -60,9 +60,9 @@ class Connection(asyncio.BufferedProtocol):
         buffers: FrameBuffers,
         refused_from: int,
         *,
-        on_open: Callable[["Connection"], bool],
-        on_first_request: Callable[["Connection"], bool],
-        on_close: Callable[["Connection"], None],
+        on_open: Callable[[Connection], bool],
+        on_first_request: Callable[[Connection], bool],
+        on_close: Callable[[Connection], None],
         on_memory: Callable[[int], None],
     ) -> None:
         """`on_open` and `on_first_request` return False to refuse the connection.
@@ -173,7 +173,7 @@ class Connection(asyncio.BufferedProtocol):
             self._remember_produce(frame, request, route)
         return route, request
 
-    def _identify(self, on_first_request: Callable[["Connection"], bool]) -> bool:
+    def _identify(self, on_first_request: Callable[[Connection], bool]) -> bool:
         """Tell a node from a client; return whether the server keeps the connection."""
         self.is_from_node = bool(NODE_CLIENT_ID.fullmatch(self.session.client_id or ""))
         if not on_first_request(self):

@@ -212,7 +212,7 @@ class ControlServer:
         self._connections[task] = access
         task.add_done_callback(partial(self._ended, writer))
 
-    def _ended(self, writer: asyncio.StreamWriter, task: "asyncio.Task[None]") -> None:
+    def _ended(self, writer: asyncio.StreamWriter, task: asyncio.Task[None]) -> None:
         del self._connections[task]
         writer.transport.abort()  # A task that was cancelled before it ran has not closed it.
 
@@ -254,7 +254,7 @@ async def serve_connection(
         async with asyncio.timeout_at(access.deadline_s):
             reader, writer = await access.greet(reader, writer)
         await _serve_requests(reader, writer, context, access)
-    except (asyncio.IncompleteReadError, ConnectionError):
+    except asyncio.IncompleteReadError, ConnectionError:
         writer.close()  # The peer has disconnected.
     except ProtocolError as error:
         access.warn(closing, peer, error)

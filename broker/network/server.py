@@ -11,7 +11,7 @@ import os
 from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from ...hosting.addresses import EVERY_INTERFACE, IPV4_LOOPBACK, IPV6_LOOPBACK, Address
 from ...hosting.descriptors import first_refused_descriptor
@@ -57,7 +57,6 @@ TRIM_EVERY_SWEEPS = 10
 CROWD = 1000
 """Number of closed connections after which a full garbage collection is worthwhile."""
 
-C = TypeVar("C", bound=Connection)
 
 log = logging.getLogger("minikafka.server")
 
@@ -158,7 +157,7 @@ class Server:
 
         return self._create(partial(SecureConnection, self.admission), listener).protocol()
 
-    def _create(self, create: Callable[..., C], listener: str) -> C:
+    def _create[C: Connection](self, create: Callable[..., C], listener: str) -> C:
         return create(
             listener,
             self.scheduler,

@@ -102,7 +102,7 @@ class BrokerSession:
         registration: RegisterBroker,
         *,
         on_replaced: Callable[[BrokerIdTaken], None] = _raise,
-        on_lease: Callable[["BrokerSession"], None] = lambda _: None,
+        on_lease: Callable[[BrokerSession], None] = lambda _: None,
         clock: ClusterClock | None = None,
         max_replicas: int | None = None,
     ) -> None:
@@ -598,7 +598,7 @@ class ClusterMember:
         )
 
 
-async def _cancelled(task: "asyncio.Task[None] | None") -> None:
+async def _cancelled(task: asyncio.Task[None] | None) -> None:
     """Cancel a task and wait for its end."""
     if task is not None:
         task.cancel()

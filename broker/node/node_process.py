@@ -9,7 +9,6 @@ the node fails                       the process ends without further responses 
 import asyncio
 import logging
 from collections.abc import Callable, Iterable
-from typing import TypeAlias
 
 from ...hosting.system.signals import STOP_SIGNALS, on_signal
 from ...hosting.system.sockets import new_node_loop, raise_descriptor_limit
@@ -20,7 +19,7 @@ from ..runtime.tasks import log_exception
 from .late_imports import LateImports
 from .node import Node
 
-OnReady: TypeAlias = Callable[[Node], Iterable[str]]
+type OnReady = Callable[[Node], Iterable[str]]
 """Runs before the `ready` line, for which scripts wait; returns the lines to print after it."""
 
 log = logging.getLogger("minikafka.node")

@@ -107,7 +107,7 @@ class Lasting:
     random: Random
     hooks: Hooks
     secret: ClusterSecret | None
-    stopping: "asyncio.Future[Exception | None]"
+    stopping: asyncio.Future[Exception | None]
     fail: Callable[[Exception], None]
     """Ends the node at once."""
     repairs: int = 0

@@ -39,7 +39,7 @@ async def _attempt(node_id: int, address: Address, reaching: Awaitable[None]) ->
     try:
         async with asyncio.timeout(TIMEOUT_MS / 1000):
             await reaching
-    except (KafkaError, OSError):
+    except KafkaError, OSError:
         return BrokenLink(node_id, format_address(*address))
     return None
 

@@ -395,14 +395,14 @@ class RaftDriver:
         )
 
     def _respond(
-        self, handle: "asyncio.Future[Response]", response: Response, read: tuple[int, int] | None
+        self, handle: asyncio.Future[Response], response: Response, read: tuple[int, int] | None
     ) -> None:
         if handle.done():  # The request was cancelled or timed out.
             return
         if read is not None and isinstance(response, RaftFetchResponse):
             try:
                 response = replace(response, batches=self._log.read(*read))
-            except (CorruptLog, OutOfDescriptors):
+            except CorruptLog, OutOfDescriptors:
                 return  # It has been reported, and the request times out.
         handle.set_result(response)
 

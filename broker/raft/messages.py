@@ -22,7 +22,7 @@ called, no message depends on it. If the disk is full, call `Raft.write_failed` 
 
 from collections.abc import Callable
 from enum import Enum
-from typing import Any, ClassVar, NamedTuple, TypeAlias
+from typing import Any, ClassVar, NamedTuple
 
 from ...protocol.lazy_dataclass import dataclass
 
@@ -152,9 +152,9 @@ class RaftFetchResponse:
     batches: tuple[Batch, ...] = ()
 
 
-Request: TypeAlias = VoteRequest | RaftFetchRequest
-Response: TypeAlias = VoteResponse | RaftFetchResponse
-Continuation: TypeAlias = "Callable[[int], list[Effect]]"
+Request = VoteRequest | RaftFetchRequest
+Response = VoteResponse | RaftFetchResponse
+type Continuation = Callable[[int], list[Effect]]
 
 
 class SaveVote(NamedTuple):
@@ -229,6 +229,4 @@ class ProposalResult(NamedTuple):
     next_offset: int = UNKNOWN_OFFSET
 
 
-Effect: TypeAlias = (
-    SaveVote | Append | Truncate | SendRequest | SendResponse | Commit | ProposalResult
-)
+type Effect = SaveVote | Append | Truncate | SendRequest | SendResponse | Commit | ProposalResult

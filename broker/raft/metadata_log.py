@@ -93,7 +93,7 @@ class MetadataLog:
         confirmed: Confirmed,
         prefix: LogPrefix | None = None,
         segment_bytes: int = SEGMENT_BYTES,
-    ) -> "MetadataLog":
+    ) -> MetadataLog:
         """Open the log; raises CorruptLog if it is damaged.
 
         Nothing is changed in that case. A torn write at the end is not damage, and is cut off. If
@@ -120,7 +120,7 @@ class MetadataLog:
     @staticmethod
     def open_unloaded(
         files: Files, data_dir: str, clock: WallClock, confirmed: Confirmed, min_end: int
-    ) -> "MetadataLog":
+    ) -> MetadataLog:
         """Open a log that `open` has refused, only to repair it; it ends at `min_end` or later."""
         from ..log.unloaded import UnloadedLog  # Imported on use, for a fast start.
 

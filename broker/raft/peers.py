@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Set
 from dataclasses import field
 from functools import partial
 from random import Random
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ...hosting.addresses import Address, format_address
 from ...hosting.shell_command import shell_command
@@ -78,7 +78,6 @@ WAIT_FOR_ALL_VOTERS_S = 3.0
 """Time before a majority creates a cluster without the others, which may be loading an old one."""
 _HOW_TO_GROW: Final = "; for more voters, see `minikafka add-voters --help`"
 _HOW_TO_REJOIN: Final = 'see "A node of another cluster" in troubleshooting.md'
-Result = TypeVar("Result")
 
 
 @dataclass(frozen=True, slots=True)
@@ -260,7 +259,7 @@ class Peers:
                 check_fetched(response.batches)
                 if response.leader_id == node_id:
                     self.refused.clear()  # That leader may register them again.
-        except (NoAnswerInTime, ProtocolError):
+        except NoAnswerInTime, ProtocolError:
             return None
         except ControllerUnavailable as error:
             if isinstance(error.__cause__, ConnectionRefusedError):
@@ -337,7 +336,7 @@ class Peers:
         for link in (*self._links.values(), *self._join_links):
             link.close()
 
-    async def _note_error(self, name: str, request: Awaitable[Result]) -> Result:
+    async def _note_error[Result](self, name: str, request: Awaitable[Result]) -> Result:
         """Await a request to the node `name`; keep its error in `errors`, and raise it again."""
         try:
             result = await request

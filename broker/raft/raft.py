@@ -92,7 +92,7 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from enum import Enum
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from ..runtime.invariants import violated
 from .election import Election
@@ -709,7 +709,7 @@ class Raft:
             self._schedule_election(now_ms)
 
 
-Event: TypeAlias = Callable[[int], list[Effect]]
+type Event = Callable[[int], list[Effect]]
 """Handles an event at the given time (ms), and returns the effects."""
 
 

@@ -14,7 +14,7 @@ from enum import Enum
 from functools import cache, partial
 from operator import attrgetter
 from types import UnionType
-from typing import Any, TypeVar, cast, dataclass_transform, get_args, get_origin, get_type_hints
+from typing import Any, cast, dataclass_transform, get_args, get_origin, get_type_hints
 
 import msgpack
 
@@ -41,9 +41,6 @@ class MetadataRecord:
     def __repr__(self) -> str:
         fields = ", ".join(f"{name}={value!r}" for name, value in vars(self).items())
         return f"{type(self).__name__}({fields})"
-
-
-R = TypeVar("R", bound=MetadataRecord)
 
 
 class ControllerElected(MetadataRecord):
@@ -97,7 +94,7 @@ def unpack(value: bytes | None) -> dict[str, Any]:
             raise ValueError("a metadata record must be a map with a type")
 
 
-def from_map(record_type: type[R], stored: Mapping[str, Any]) -> R:
+def from_map[R: MetadataRecord](record_type: type[R], stored: Mapping[str, Any]) -> R:
     """Return the record with the fields of a stored map; raises ValueError if one is invalid."""
     record = object.__new__(record_type)
     fields = vars(record)
@@ -107,14 +104,14 @@ def from_map(record_type: type[R], stored: Mapping[str, Any]) -> R:
         try:
             if name in fields or not hasattr(record_type, name):
                 fields[name] = read(fields[name])
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             # Without the value, which may be a secret.
             message = f"{name} is missing or invalid in a record of type {record_type.__name__}"
             raise ValueError(message) from None
     return record
 
 
-def decode_only(value: bytes | None, *record_types: type[R]) -> R | None:
+def decode_only[R: MetadataRecord](value: bytes | None, *record_types: type[R]) -> R | None:
     """Return a stored record if it has one of these types; raises ValueError."""
     stored = unpack(value)
     found = (each for each in record_types if each.__name__ == stored["type"])

@@ -35,7 +35,7 @@ SPARE_BYTES = 16 << 20
 @asynccontextmanager
 async def rewrite(
     damaged: DamagedLog, old: Sequence[Segment], size_bytes: int
-) -> AsyncGenerator["Rewriting"]:
+) -> AsyncGenerator[Rewriting]:
     """Provide a `Rewriting`, which writes segments of about `size_bytes` to replace `old`.
 
     Waits until other repairs have finished writing. The new files are removed at the end of the

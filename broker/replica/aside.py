@@ -62,7 +62,7 @@ def prepare_truncation(files: Files, partition: Partition, offset: int) -> bool:
         if piece := segment.file.pread(COPY_BYTES, start + file.size_bytes):
             file.append([piece])
             files.flush_now([file])
-    except (StorageError, CorruptLog):
+    except StorageError, CorruptLog:
         files.unlink(file.path)
         raise
     partition.truncation.end_copy = EndCopy(origin, file)

@@ -43,7 +43,7 @@ class LeaderEpochs:
         first = bisect_right(self.entries, self.saved_epoch, key=lambda entry: entry[0])
         return self.entries[first][1]
 
-    def copy(self) -> "LeaderEpochs":
+    def copy(self) -> LeaderEpochs:
         """Return a copy of the table that can be changed independently."""
         return LeaderEpochs(list(self.entries), self.saved_epoch)
 

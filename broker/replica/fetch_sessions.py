@@ -76,7 +76,7 @@ class SessionPartition:
     )
 
     def __init__(
-        self, session: "FetchSession", topic: str, topic_id: bytes, asked: "FetchRequestPartition"
+        self, session: FetchSession, topic: str, topic_id: bytes, asked: "FetchRequestPartition"
     ) -> None:
         self.session = session
         self.topic = topic
@@ -114,7 +114,7 @@ class SessionPartition:
             self._watched.watchers.pop(self, None)
             self._watched = None
 
-    def moved(self) -> "FetchSession":
+    def moved(self) -> FetchSession:
         """Mark this partition to be read for the session's next response, because it has changed.
 
         Returns the session, which is the key under which its fetch waits in the purgatory.

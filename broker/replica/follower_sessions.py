@@ -43,9 +43,7 @@ class FollowedPartition:
 
     __slots__ = ("_session", "_settled", "asked", "key", "known_offsets", "partition")
 
-    def __init__(
-        self, session: "FollowerSession", key: Key, asked: "FetchRequestPartition"
-    ) -> None:
+    def __init__(self, session: FollowerSession, key: Key, asked: "FetchRequestPartition") -> None:
         self.key = key
         self.asked = asked
         self.known_offsets: tuple[int, int] = NO_RESPONSE, NO_RESPONSE
@@ -70,7 +68,7 @@ class FollowedPartition:
             self._settled = partition.role.in_sync.followers[replica_id]
             del self._session.moved[self]
 
-    def moved(self) -> "FollowerSession":
+    def moved(self) -> FollowerSession:
         """Include this partition in the session's fetches again, because it has changed.
 
         If it was being skipped, the follower counts as caught up until its latest request. Returns

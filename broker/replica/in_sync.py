@@ -164,7 +164,7 @@ class InSync:
     def __init__(
         self,
         image: "PartitionImage",
-        brokers: Mapping[int, "BrokerImage"],
+        brokers: "Mapping[int, BrokerImage]",
         epoch_start: int,
         max_lag_ms: int,
         now_ms: int,

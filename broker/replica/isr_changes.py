@@ -9,7 +9,6 @@ final response are sent again after RETRY_MS, as long as the partition still pro
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeAlias
 
 from ...protocol.control import (
     AlteredPartition,
@@ -29,7 +28,7 @@ RETRY_MS = 100
 MAX_ASKED = 1000
 """Maximum number of partitions in one request to the controller."""
 
-Send: TypeAlias = Callable[[AlterPartition], Awaitable[AlteredPartitions | Refused | None]]
+type Send = Callable[[AlterPartition], Awaitable[AlteredPartitions | Refused | None]]
 """Sends a request to the active controller; None if there is no controller or no response."""
 
 

@@ -11,7 +11,7 @@ Every role has `is_serving`, `is_removed` and `in_sync`, so the path of a record
 a call. They are constants, except for a leader's `is_serving` and `in_sync`.
 """
 
-from typing import Final, TypeAlias
+from typing import Final
 
 from .in_sync import InSync
 
@@ -54,4 +54,4 @@ class Removed:
     is_removed: Final = True
 
 
-Role: TypeAlias = Leading | Following | Removed
+type Role = Leading | Following | Removed

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 T_co = TypeVar("T_co", covariant=True)
 
 
-class OnUse(Generic[T_co]):
+class OnUse(Generic[T_co]):  # noqa: UP046 - its variance cannot be inferred
     """A part of the node that its first use creates."""
 
     def __init__(self, create: Callable[[], T_co]) -> None:

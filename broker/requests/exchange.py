@@ -96,15 +96,15 @@ class Origin(Protocol):
         """Run the coroutine of a request that gets its response later."""
         ...
 
-    def continue_later(self, exchange: "Exchange", proceed: Callable[[], None]) -> bool:
+    def continue_later(self, exchange: Exchange, proceed: Callable[[], None]) -> bool:
         """Call `proceed` in a later turn, ahead of later requests; False if that is impossible."""
         ...
 
-    def block(self, exchange: "Exchange") -> None:
+    def block(self, exchange: Exchange) -> None:
         """Let all later requests wait until `unblock`, or until this one has its response."""
         ...
 
-    def unblock(self, exchange: "Exchange") -> None:
+    def unblock(self, exchange: Exchange) -> None:
         """Handle the requests that wait for this one, if there are any."""
         ...
 
@@ -140,7 +140,7 @@ class Exchange:
         "version",
     )
 
-    def __init__(self, origin: Origin, route: "Route", correlation_id: int) -> None:
+    def __init__(self, origin: Origin, route: Route, correlation_id: int) -> None:
         self._origin = origin
         self.route = route
         self.version = route.version

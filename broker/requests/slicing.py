@@ -11,13 +11,13 @@ later turn of its connection. Each turn handles at least one partition.
 
 from collections.abc import Iterator
 from functools import partial
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from ..runtime.process import WallClock
 from ..runtime.time_slice import TimeSlice
 from .exchange import Exchange
 
-Sliced: TypeAlias = Iterator[None]
+type Sliced = Iterator[None]
 """The work for one request, which yields before each partition."""
 
 

@@ -56,7 +56,7 @@ class RecentEvents(logging.Handler):
         """Keep a log line as an event."""
         try:
             text = record.getMessage()
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             self.handleError(record)
             return
         if record.exc_info and record.exc_info[1] is not None:

@@ -2,12 +2,9 @@
 
 import asyncio
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def outcome(start: Callable[[Callable[[T], None]], None]) -> asyncio.Future[T]:
+def outcome[T](start: Callable[[Callable[[T], None]], None]) -> asyncio.Future[T]:
     """Call `start` with a callback, and return the future of the callback's argument.
 
     Cancelling the future does not end the operation.

@@ -12,7 +12,7 @@ Work that fits into one step never waits.
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from .step_type import Steps
 from .tasks import start_task
@@ -22,8 +22,6 @@ ENTRIES_PER_STEP = 256
 STEPS_PER_TURN = 8
 """A task keeps its turn for some steps, because to pass it on costs an iteration of the loop."""
 
-T = TypeVar("T")
-
 
 def take_step(work: Steps[Any]) -> None:
     """Do one step; raises StopIteration, with the result, at the end of the work."""
@@ -32,7 +30,7 @@ def take_step(work: Steps[Any]) -> None:
         entries += next(work)
 
 
-async def finish(work: Steps[T]) -> T:
+async def finish[T](work: Steps[T]) -> T:
     """Do one step in each iteration of the event loop, and return the result."""
     try:
         while True:
@@ -42,7 +40,7 @@ async def finish(work: Steps[T]) -> T:
         return end.value
 
 
-def begin(work: Steps[T]) -> T | Coroutine[Any, Any, T]:
+def begin[T](work: Steps[T]) -> T | Coroutine[Any, Any, T]:
     """Do the first step; return the result, or a coroutine that does the other steps."""
     try:
         take_step(work)
@@ -51,7 +49,7 @@ def begin(work: Steps[T]) -> T | Coroutine[Any, Any, T]:
     return finish(work)
 
 
-def collect(items: Iterable[T], keep: Callable[[T], bool] | None = None) -> Steps[list[T]]:
+def collect[T](items: Iterable[T], keep: Callable[[T], bool] | None = None) -> Steps[list[T]]:
     """Return the items of a lazy iterable as a list, or only those that `keep` accepts."""
     found: list[T] = []
     for item in items:

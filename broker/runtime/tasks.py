@@ -21,11 +21,10 @@ import logging
 from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import ContextVar
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 RESTART_S = 10.0
 
-T = TypeVar("T")
 
 log = logging.getLogger("minikafka.node")
 
@@ -46,7 +45,7 @@ def supervise(stop_node: Callable[[TaskFailed], None]) -> None:
     _stop_node.set(stop_node)
 
 
-def start_task(
+def start_task[T](
     work: Coroutine[Any, Any, T], name: str, loop: asyncio.AbstractEventLoop | None = None
 ) -> asyncio.Task[T]:
     """Run `work` in a task, and stop the node if it fails; `name` is a noun phrase for the log."""

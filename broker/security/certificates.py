@@ -1,7 +1,7 @@
 """Creates a certificate authority, and the certificates of nodes (RFC 5280).
 
 All keys are ECDSA P-256, which every Kafka client accepts. The extensions are those that OpenSSL's
-strict verification demands, the default since Python 3.13. Keys and certificates are PEM texts.
+strict verification demands, which is Python's default. Keys and certificates are PEM texts.
 
 This is the only module that imports `cryptography`.
 """
@@ -132,7 +132,7 @@ def has_key(keystore: bytes) -> bool:
         return key.public_key() == x509.load_pem_x509_certificate(keystore).public_key()
     except TypeError:
         return True  # It is encrypted, and checked when the listener loads it.
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         return False
 
 
@@ -154,7 +154,7 @@ def normal_host(host: str) -> str:
 def _signer(key: bytes) -> ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey:
     try:
         signer = serialization.load_pem_private_key(key, None)
-    except (TypeError, ValueError, UnsupportedAlgorithm):
+    except TypeError, ValueError, UnsupportedAlgorithm:
         raise ValueError("the authority's key is damaged or encrypted") from None
     if not isinstance(signer, (ec.EllipticCurvePrivateKey, rsa.RSAPrivateKey)):
         raise ValueError("the authority's key is neither for ECDSA nor for RSA")

@@ -161,7 +161,7 @@ class SecureAccess(PeerAccess):
         return streams.reader, streams.writer
 
     def _enter(
-        self, entrance: Entrance, certificate: bytes | None, streams: "_StreamProtocol"
+        self, entrance: Entrance, certificate: bytes | None, streams: _StreamProtocol
     ) -> None:
         """Accept the peer by its certificate, or without a name, if the entrance allows that."""
         tls, self._has_certificate = entrance.tls, certificate is not None

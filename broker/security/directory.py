@@ -115,7 +115,7 @@ class SecurityDirectory:
         )
 
     def equip(
-        self, other: "SecurityDirectory", hosts: Collection[str], *, renew: bool = False
+        self, other: SecurityDirectory, hosts: Collection[str], *, renew: bool = False
     ) -> bool:
         """Give another node all that it needs, which excludes the key of the authority.
 

@@ -154,7 +154,7 @@ def _context(side: int, texts: _Texts, config: BrokerConfig) -> ssl.SSLContext:
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         try:
             context.load_verify_locations(cadata=texts.authorities)
-        except (ssl.SSLError, TypeError):  # TypeError: not ASCII
+        except ssl.SSLError, TypeError:  # TypeError: not ASCII
             source = config.ssl_truststore_location or "ssl.truststore.certificates"
             raise ValueError(f"a certificate in {source} is damaged") from None
     return context

@@ -14,7 +14,6 @@ replaced neither returns an old state nor confirms a former leader.
 import asyncio
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
 from ..coordinator.coordinator import Coordinator
@@ -31,8 +30,8 @@ from .state import SharePartitionKey, ShareState, ShareSummary, StateBatch
 CLEAN_UP_INTERVAL_MS = 600_000
 """How often the states of deleted topics are deleted, in case the first attempt has failed."""
 
-Result: TypeAlias = ShareState | ErrorCode
-_Change: TypeAlias = Callable[[Stored | None], Stored | ErrorCode | None]
+type Result = ShareState | ErrorCode
+type _Change = Callable[[Stored | None], Stored | ErrorCode | None]
 """Returns the next state of a share partition, or an error; None stands for no state."""
 
 

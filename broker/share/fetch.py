@@ -190,7 +190,7 @@ class ShareFetch(ShareRequest):
         max_records = self._request.max_records
         try:
             return sum(each.available_bytes(max_records, min_bytes) for each in ready) >= min_bytes
-        except (CorruptLog, StorageError):
+        except CorruptLog, StorageError:
             return True  # `_take` reports it.
 
     def _take(self, ready: list[SharePartition], wanted: Wanted) -> None:

@@ -109,8 +109,8 @@ class Host(NamedTuple):
     """They outlast a share partition that is closed because its group has no session."""
     take_ticket: Callable[[], int]
     start: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
-    on_task_end: Callable[["SharePartition"], None]
-    on_close: Callable[["SharePartition"], None]
+    on_task_end: "Callable[[SharePartition], None]"
+    on_close: "Callable[[SharePartition], None]"
 
 
 class SharePartition:

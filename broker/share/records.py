@@ -12,7 +12,7 @@ has only snapshots, and a write to one with n batches stores about the square ro
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from ...protocol.codec import array, field, message, struct
 from ...protocol.consumer_protocol import decode_versioned, encode_versioned
@@ -23,8 +23,6 @@ _NO_KEY = -1
 SNAPSHOT, UPDATE = 0, 1
 """The types of records; a key starts with its type."""
 _NO_CHANGES = ShareState(NO_EPOCH)
-
-BatchT = TypeVar("BatchT")
 
 
 @message(key=_NO_KEY, versions="0-1", flexible="none")
@@ -88,7 +86,7 @@ def batches_of(batches: Iterable[AnyBatch]) -> tuple[StateBatch, ...]:
     )
 
 
-def batches_as(cls: Callable[..., BatchT], batches: Iterable[StateBatch]) -> list[BatchT]:
+def batches_as[BatchT](cls: Callable[..., BatchT], batches: Iterable[StateBatch]) -> list[BatchT]:
     """Convert batches for a record, a request or a response."""
     return [
         cls(first_offset=first, last_offset=last, delivery_state=state, delivery_count=count)
@@ -106,11 +104,11 @@ class Stored(NamedTuple):
     update_cost: int = 0
     """The number of updates since the snapshot, and of their batches; 0 without an update."""
 
-    def replaced(self, state: ShareState) -> "Stored":
+    def replaced(self, state: ShareState) -> Stored:
         """Return another state, in a new snapshot."""
         return Stored(state, (self.snapshot_epoch + 1) & 0x7FFFFFFF)
 
-    def updated(self, start_offset: int, batches: Sequence[StateBatch]) -> "Stored":
+    def updated(self, start_offset: int, batches: Sequence[StateBatch]) -> Stored:
         """Return the state after a write, in an update or a new snapshot."""
         state = self.state.updated(start_offset, batches)
         changes = self.changes.updated(state.start_offset, batches)

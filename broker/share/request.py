@@ -7,7 +7,7 @@ After CONFIRM_TIMEOUT_MS it reports REQUEST_TIMED_OUT for those that are not; th
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 from ...protocol.api.share_acknowledge import RENEW, ShareAcknowledgeRequest
 from ...protocol.api.share_fetch import CLOSE_EPOCH, ShareFetchRequest
@@ -25,7 +25,7 @@ CONFIRM_TIMEOUT_MS = 15_000
 timeout of clients."""
 _UNCONFIRMED = Refusal(ErrorCode.REQUEST_TIMED_OUT, "the share coordinator has not confirmed it")
 
-Request: TypeAlias = ShareFetchRequest | ShareAcknowledgeRequest
+Request = ShareFetchRequest | ShareAcknowledgeRequest
 
 
 class Client(Protocol):

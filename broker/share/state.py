@@ -102,7 +102,7 @@ class ShareState(NamedTuple):
         )
         return ShareSummary(self.state_epoch, self.leader_epoch, self.start_offset, count)
 
-    def initialized(self, state_epoch: int, start_offset: int) -> "ShareState | ErrorCode":
+    def initialized(self, state_epoch: int, start_offset: int) -> ShareState | ErrorCode:
         """Return the state at the start of a state epoch. A repeated request changes nothing."""
         if state_epoch < self.state_epoch:
             return ErrorCode.FENCED_STATE_EPOCH
@@ -110,7 +110,7 @@ class ShareState(NamedTuple):
             return self
         return ShareState(state_epoch, NO_EPOCH, start_offset)
 
-    def read_by(self, leader_epoch: int) -> "ShareState | ErrorCode":
+    def read_by(self, leader_epoch: int) -> ShareState | ErrorCode:
         """Return the state after a leader has read it, which fences earlier leaders."""
         if leader_epoch == NO_EPOCH:
             return self
@@ -130,7 +130,7 @@ class ShareState(NamedTuple):
             return ErrorCode.FENCED_STATE_EPOCH
         return ErrorCode.NONE
 
-    def updated(self, start_offset: int, changes: Iterable[StateBatch]) -> "ShareState":
+    def updated(self, start_offset: int, changes: Iterable[StateBatch]) -> ShareState:
         """Return the state after a write, whose changes may have any order and overlap."""
         start_offset = max(start_offset, self.start_offset)
         batches = list(self.batches)

@@ -23,7 +23,6 @@ import logging
 from collections.abc import Callable, Collection, Coroutine, Iterator
 from functools import partial
 from itertools import chain
-from typing import TypeAlias
 
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import NO_EPOCH
@@ -43,14 +42,14 @@ NO_PRODUCER = ProducerEpoch(NO_PRODUCER_ID, NO_EPOCH)
 ENDINGS_PER_STEP = 16
 """The number of transactions that one step of the event loop aborts or completes."""
 
-Step: TypeAlias = Callable[
+type Step = Callable[
     [TransactionStateMachine, int, int | None], TransactionMetadata | ErrorCode | None
 ]
 """Changes a state machine. It gets the time, and a new producer id if an earlier call asked for one
 by returning None."""
-Changed: TypeAlias = Callable[[ErrorCode, TransactionMetadata | None], None]
+type Changed = Callable[[ErrorCode, TransactionMetadata | None], None]
 """Gets the new state of a transactional id, or an error."""
-ProducerDone: TypeAlias = Callable[[ErrorCode, ProducerEpoch], None]
+type ProducerDone = Callable[[ErrorCode, ProducerEpoch], None]
 
 log = logging.getLogger("minikafka.transaction")
 

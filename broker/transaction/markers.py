@@ -19,7 +19,7 @@ import logging
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple
 
 from ...protocol.api.write_txn_markers import (
     WritableTxnMarker,
@@ -45,7 +45,7 @@ REPLICATION_TIMEOUT_MS = 25_000
 """Maximum time to replicate a marker; shorter than that for the response between brokers."""
 RETRY_S = 0.1
 
-Results: TypeAlias = dict[TopicPartition, int]
+type Results = dict[TopicPartition, int]
 """An error code for each partition."""
 
 log = logging.getLogger("minikafka.transaction")

@@ -139,7 +139,7 @@ async def _wait_until_whole(bootstrap: Bootstrap, with_quorum: bool, wait_s: flo
                 return state
         except WrongSecurityProtocol:
             raise
-        except (CannotConnect, KafkaTimeout, Failure):
+        except CannotConnect, KafkaTimeout, Failure:
             if loop.time() >= end_s:
                 raise
         await asyncio.sleep(POLL_INTERVAL_S)

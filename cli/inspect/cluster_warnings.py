@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import groupby
-from typing import TypeVar
 
 from ...client.admin import (
     AdminClient,
@@ -20,8 +19,6 @@ from ...client.errors import KafkaError
 from ...hosting.addresses import format_address
 from ...transport.connector import Connector
 from ..command import Bootstrap
-
-T = TypeVar("T")
 
 QUORUM_TIMEOUT_S = 4.0
 STORAGE_TIMEOUT_S = 2.0
@@ -111,7 +108,7 @@ async def link_warnings(bootstrap: Bootstrap) -> list[str]:
     ]
 
 
-async def _ask_nodes(
+async def _ask_nodes[T](
     bootstrap: Bootstrap, get_report: Callable[[Cluster, int], Awaitable[T]], timeout_s: float
 ) -> list[tuple[int, T]]:
     """Return the id and the report of each node that supports the request and answers in time."""

@@ -8,7 +8,7 @@ from collections.abc import Coroutine, Generator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 
@@ -18,8 +18,6 @@ from ...tutorials.labs import pictures
 from ...tutorials.labs.child import ChildFailed
 from .. import command
 from ..failure import Failure
-
-T = TypeVar("T")
 
 BUSY_SHARE: Final = 0.5
 """Load average per processor above which other programs distort the figures."""
@@ -61,7 +59,7 @@ def require_matplotlib(draws: bool) -> None:
         raise Failure(f"pictures need matplotlib: {remedy}, or use --no-pictures")
 
 
-def run_lab(work: Coroutine[Any, Any, T]) -> T:
+def run_lab[T](work: Coroutine[Any, Any, T]) -> T:
     """Run a lab's coroutine; raises Failure if one of its processes fails."""
     try:
         return command.run_until_terminated(work, ends_by_signal=False)

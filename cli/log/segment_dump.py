@@ -238,7 +238,7 @@ def _decode_metadata(value: bytes | None) -> dict[str, Any] | None:
     """Decode a record of the metadata log; None if it is not a msgpack map."""
     try:
         decoded: Any = cast(Any, msgpack).unpackb(value or b"")
-    except (ValueError, msgpack.UnpackException):
+    except ValueError, msgpack.UnpackException:
         return None
     if not isinstance(decoded, dict):
         return None

@@ -3,7 +3,7 @@
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import click
 from click.core import ParameterSource
@@ -13,12 +13,10 @@ from ...broker.node.data_dir import SECURITY_DIRECTORY, data_dir_of
 from ..failure import Failure
 from .node_options import build_config
 
-Command = TypeVar("Command", bound=Callable[..., Any])
-
 FIRST_NODE: Final = Path("minikafka-data/node-1", SECURITY_DIRECTORY)
 
 
-def authority_options(command: Command) -> Command:
+def authority_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the options whose values `find_authority` takes."""
     command = click.option(
         "--config",

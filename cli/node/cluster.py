@@ -20,7 +20,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
 import click
 
@@ -57,7 +57,7 @@ POLL_S: Final = 0.1
 INFO_LINE: Final = re.compile(r'\S+ \S+ INFO |\{"time": "[^"]*", "level": "info"')
 """The start of a log line of level INFO, as text or JSON."""
 CONNECT_TIMEOUT_S: Final = 1.0
-OnReady: TypeAlias = Callable[[], None]
+type OnReady = Callable[[], None]
 
 
 @click.command()

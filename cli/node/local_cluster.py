@@ -80,7 +80,7 @@ def stored_voters(node_dir: Path) -> set[int]:
     try:
         with path.open("rb") as file:
             voters = set(initial_voters(file.read(READ_BYTES)))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return set()
     except (OSError, ProtocolError, UnknownRecord) as error:
         raise Failure(f"cannot read {path}: {error}") from error

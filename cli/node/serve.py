@@ -12,7 +12,7 @@ import sys
 from collections.abc import Callable, Generator, Iterable, Mapping
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -29,7 +29,7 @@ from .ui_option import ui_option
 if TYPE_CHECKING:
     from ...broker.node.node_process import OnReady
 
-    RunNode: TypeAlias = Callable[[BrokerConfig, OnReady | None], int]
+    type RunNode = Callable[[BrokerConfig, OnReady | None], int]
 
 MAX_LINES_PER_S = 20
 
@@ -138,7 +138,7 @@ MAX_LINES_PER_S = 20
 )
 @click.pass_obj
 def serve(
-    run_node: "RunNode | None",
+    run_node: RunNode | None,
     nodes: int | None,
     port: int | None,
     file: str | None,
@@ -261,7 +261,7 @@ def _run_with_advice(config: BrokerConfig, on_ready: "OnReady | None") -> int:
 
 
 @contextmanager
-def _without_collections() -> Generator[None, None, None]:
+def _without_collections() -> Generator[None]:
     """Keep the garbage collector away from the modules that are imported here: they never die."""
     gc.disable()
     try:

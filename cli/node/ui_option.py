@@ -1,7 +1,7 @@
 """The option --ui of `minikafka serve` and `minikafka cluster`, which starts the web UI."""
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -11,13 +11,12 @@ from .registry_option import reported
 if TYPE_CHECKING:
     from ...ui.listener import Listener
 
-Command = TypeVar("Command", bound=Callable[..., Any])
-Properties: TypeAlias = Mapping[str, str]
+type Properties = Mapping[str, str]
 
 DEFAULT_ADDRESS: Final = "127.0.0.1:8080"
 
 
-def ui_option(command: Command) -> Command:
+def ui_option[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the option --ui, whose value is an address or None, and --client-config for it."""
     text = f"Properties file with TLS and SASL for --ui and --registry (env var: {VARIABLE})."
     return click.option(

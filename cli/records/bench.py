@@ -246,7 +246,7 @@ def _line(
     record_count: int,
     byte_count: int,
     seconds: float,
-    latencies_ms: "array[float]",
+    latencies_ms: array[float],
     decimals: str,
 ) -> str:
     rate, mb_rate = record_count / seconds, byte_count / seconds / MEBIBYTE
@@ -257,7 +257,7 @@ def _line(
     return f"{line}, {average} ms avg latency, {longest} ms max latency"
 
 
-def _average(latencies_ms: "array[float]") -> float:
+def _average(latencies_ms: array[float]) -> float:
     return sum(latencies_ms) / len(latencies_ms)
 
 

@@ -4,7 +4,7 @@ import asyncio
 import sys
 import time
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
+from typing import Final
 
 import click
 
@@ -20,8 +20,6 @@ from ..command import Bootstrap
 from ..failure import Failure
 from ..permissions import allow
 
-T = TypeVar("T")
-Admin = TypeVar("Admin", bound=QueueAdmin)
 PROGRESS_EVERY_S: Final = 0.5
 
 
@@ -30,7 +28,7 @@ def current_ms() -> int:
     return int(time.time() * 1000)
 
 
-def ask(
+def ask[Admin: QueueAdmin, T](
     bootstrap: Bootstrap,
     request: Callable[[Admin], Awaitable[T]],
     new_admin: Callable[..., Admin] = QueueAdmin,
@@ -55,7 +53,7 @@ def ask(
         raise Failure(str(error)) from error
 
 
-def change_queue(
+def change_queue[T](
     bootstrap: Bootstrap, name: str, change: Callable[[QueueAdmin, QueueState], Awaitable[T]]
 ) -> tuple[QueueState, T]:
     """Return the state of a queue before a change, and the result of that change."""

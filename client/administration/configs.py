@@ -48,22 +48,22 @@ class ConfigResource(NamedTuple):
     name: str
 
     @staticmethod
-    def topic(name: str) -> "ConfigResource":
+    def topic(name: str) -> ConfigResource:
         """Return the resource for a topic."""
         return ConfigResource(ConfigResourceType.TOPIC, name)
 
     @staticmethod
-    def group(group_id: str) -> "ConfigResource":
+    def group(group_id: str) -> ConfigResource:
         """Return the resource for a consumer group or share group, which need not exist yet."""
         return ConfigResource(ConfigResourceType.GROUP, group_id)
 
     @staticmethod
-    def broker(node_id: int) -> "ConfigResource":
+    def broker(node_id: int) -> ConfigResource:
         """Return the resource for one broker."""
         return ConfigResource(ConfigResourceType.BROKER, str(node_id))
 
     @staticmethod
-    def all_brokers() -> "ConfigResource":
+    def all_brokers() -> ConfigResource:
         """Return the resource for the defaults of all brokers."""
         return ConfigResource(ConfigResourceType.BROKER, "")
 

@@ -20,7 +20,7 @@ def is_denial(error: BaseException) -> bool:
     return isinstance(error, KafkaError) and error.code in DENIED
 
 
-async def if_allowed(request: Awaitable[T]) -> T | None:
+async def if_allowed[T](request: Awaitable[T]) -> T | None:
     """Return the result of a request, or None if the user lacks a permission for it."""
     try:
         return await request

@@ -7,7 +7,7 @@ The two have different APIs, and this module chooses between them for `lag.py` a
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple, Protocol, TypeAlias
+from typing import NamedTuple, Protocol
 
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
@@ -69,7 +69,7 @@ class Position(NamedTuple):
     """The lag of a share group, as the broker has counted it."""
 
 
-Positions: TypeAlias = Mapping[TopicPartition, Position]
+type Positions = Mapping[TopicPartition, Position]
 
 
 async def find_group(admin: Admin, group_id: str) -> GroupDescription | None:

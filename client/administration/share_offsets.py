@@ -5,7 +5,7 @@ the coordinator of the group. Only the share coordinator tells which later recor
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ...protocol.api.alter_share_group_offsets import (
     AlterShareGroupOffsetsRequest,
@@ -42,8 +42,6 @@ from ..network.network import Network
 from ..network.outcome import Outcome, partition_outcome, raise_first, topic_outcome
 from ..network.reactions import ADMIN_GROUP
 from .groups import group_outcome
-
-T = TypeVar("T")
 
 
 class ShareOffset(NamedTuple):
@@ -177,7 +175,7 @@ async def delete_offsets(coordinator: Coordinator, names: Sequence[str], timeout
         await _request(coordinator, request, DeleteShareGroupOffsetsResponse, outcomes, timeout_ms)
 
 
-async def _request(
+async def _request[T](
     coordinator: Coordinator,
     request: object,
     response_class: type[T],

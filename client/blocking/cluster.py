@@ -41,13 +41,13 @@ class Cluster:
         return self._asyncio_client.id
 
     @property
-    def brokers(self) -> "tuple[Broker, ...]":
+    def brokers(self) -> tuple[Broker, ...]:
         """The live brokers, in order of id."""
         views = self._asyncio_client.brokers
         return tuple(Broker(each.id, each.running, self._background) for each in views)
 
     @property
-    def topics(self) -> "Topics[Topic]":
+    def topics(self) -> Topics[Topic]:
         """All topics, including internal ones."""
         topics = self._asyncio_client.topics.items()
         return Topics((name, Topic(view, self._background)) for name, view in topics)
@@ -66,7 +66,7 @@ class Cluster:
 class Topic:
     """A topic and its partitions."""
 
-    def __init__(self, view: cluster.Topic, background: "BackgroundLoop") -> None:
+    def __init__(self, view: cluster.Topic, background: BackgroundLoop) -> None:
         """Created by a Cluster."""
         self._view = view
         self._background = background
@@ -90,7 +90,7 @@ class Topic:
         return self._view.is_internal
 
     @property
-    def partitions(self) -> "tuple[Partition, ...]":
+    def partitions(self) -> tuple[Partition, ...]:
         """The partitions, in order of index."""
         return tuple(Partition(each, self._background) for each in self._view.partitions)
 
@@ -98,7 +98,7 @@ class Topic:
 class Partition:
     """A partition: its replicas, their offsets and their segments."""
 
-    def __init__(self, view: cluster.Partition, background: "BackgroundLoop") -> None:
+    def __init__(self, view: cluster.Partition, background: BackgroundLoop) -> None:
         """Created by a Topic."""
         self._asyncio_client = view
         self._background = background

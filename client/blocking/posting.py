@@ -17,7 +17,7 @@ import contextlib
 import functools
 from collections.abc import Callable, Coroutine, Generator
 from datetime import datetime, timedelta
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from ...protocol.records import PLACE_BYTES
 from ..delay.topic import DelayTopic
@@ -117,14 +117,11 @@ class Mailbox:
         self._running.sender.fail_delivery(batch, error)
 
 
-Method = TypeVar("Method", bound=Callable[..., Coroutine[Any, Any, None]])
-
-
-def _after_posted(method: Method) -> Method:
+def _after_posted[Method: Callable[..., Coroutine[Any, Any, None]]](method: Method) -> Method:
     """Convert a method of `Producer` to one that first takes the posted records."""
 
     @functools.wraps(method)
-    async def run(producer: "PostingProducer", *args: Any, **kwargs: Any) -> None:
+    async def run(producer: PostingProducer, *args: Any, **kwargs: Any) -> None:
         await producer.take_posted()
         await method(producer, *args, **kwargs)
 

@@ -245,7 +245,7 @@ class Producer(Generic[Key, Value]):
             except RuntimeError:
                 pass  # This thread has not got the lock.
 
-    def _wait_for(self, turn: "threading.RLock") -> None:
+    def _wait_for(self, turn: threading.RLock) -> None:
         limit_ms = self._asyncio_client.max_block_ms
         if not turn.acquire(True, min(limit_ms / 1000, threading.TIMEOUT_MAX)):
             raise KafkaTimeout(

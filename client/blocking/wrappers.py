@@ -10,7 +10,6 @@ from ..errors import ClientNotRunning, KafkaError
 from .background_loop import BackgroundLoop, background_loop
 
 P = ParamSpec("P")
-Result = TypeVar("Result")
 Wrapped = TypeVar("Wrapped", covariant=True)
 
 
@@ -29,7 +28,7 @@ class BlockingClient(Protocol[Wrapped]):
 Starting = TypeVar("Starting", bound=BlockingClient[Any])
 
 
-def blocking(
+def blocking[Wrapped, **P, Result](
     method: Callable[Concatenate[Wrapped, P], Coroutine[Any, Any, Result]],
 ) -> Callable[Concatenate[BlockingClient[Wrapped], P], Result]:
     """Convert an async method to one that blocks until the result is there."""
@@ -41,7 +40,7 @@ def blocking(
     return run
 
 
-def in_loop(
+def in_loop[Wrapped, **P, Result](
     method: Callable[Concatenate[Wrapped, P], Result],
 ) -> Callable[Concatenate[BlockingClient[Wrapped], P], Result]:
     """Convert a method that is not async to one that runs in the thread of the background loop."""
@@ -52,7 +51,7 @@ def in_loop(
     return functools.wraps(method)(blocking(call))
 
 
-def iterating(
+def iterating[Wrapped, **P, Result](
     method: Callable[Concatenate[Wrapped, P], AsyncGenerator[Result]],
 ) -> Callable[Concatenate[BlockingClient[Wrapped], P], Iterator[Result]]:
     """Convert an async generator to one that blocks; the loop closes it if the caller drops it."""
@@ -85,7 +84,7 @@ def starting(
     return start
 
 
-def delivering(
+def delivering[Wrapped, **P](
     method: Callable[Concatenate[Wrapped, P], Coroutine[Any, Any, None]],
 ) -> Callable[Concatenate[BlockingClient[Wrapped], P], None]:
     """Convert an async method that completes futures, and wait for their callbacks too."""
@@ -103,7 +102,7 @@ def delivering(
     return run
 
 
-def finishing(
+def finishing[Wrapped, **P](
     method: Callable[Concatenate[Wrapped, P], Coroutine[Any, Any, None]],
 ) -> Callable[Concatenate[BlockingClient[Wrapped], P], None]:
     """Convert `flush` or `close`, which clean-up code also calls at exit and in forked children."""
@@ -120,7 +119,7 @@ def finishing(
     return run
 
 
-def same_options(
+def same_options[**P](
     client_class: Callable[P, Any],
 ) -> Callable[[Callable[..., None]], Callable[Concatenate[Any, P], None]]:
     """Give a constructor the parameters of the asyncio class, which may have type arguments."""

@@ -11,7 +11,7 @@ thread, and pass the errors to the loop.
 """
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from ...protocol.topic_partition import TopicPartition
 from ..errors import DeserializationError
@@ -19,7 +19,6 @@ from ..record import ConsumerRecord, Value
 
 Deserializer = Callable[[bytes], Value]
 RecordDeserializer = Callable[[ConsumerRecord], ConsumerRecord]
-Record = TypeVar("Record", bound=ConsumerRecord)
 
 # Twice as fast as the named tuple's own constructor. The type checker does not know its type.
 make_record: Callable[[type[ConsumerRecord], tuple[Any, ...]], ConsumerRecord]
@@ -51,7 +50,7 @@ def record_deserializer(
     return None if key_deserializer is None and value_deserializer is None else deserialize
 
 
-def deserialize_batches(
+def deserialize_batches[Record: ConsumerRecord](
     deserialize: Callable[[Record], Record],
     batches: Mapping[TopicPartition, list[Record]],
     *,

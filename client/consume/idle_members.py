@@ -23,7 +23,7 @@ log = logging.getLogger(__name__)
 IDLE_S: Final = 5.0
 """How long an earlier consumer may go without a read before the new one warns."""
 
-_members: Final[set["weakref.ref[LocalMember]"]] = set()
+_members: Final[set[weakref.ref[LocalMember]]] = set()
 """Not a WeakSet, which cannot be copied while another thread adds to it."""
 
 
@@ -63,7 +63,7 @@ class LocalMember:
         _members.discard(weakref.ref(self))
         self._stop_watching()
 
-    def _watch(self, others: "list[LocalMember]") -> None:
+    def _watch(self, others: list[LocalMember]) -> None:
         for other in others:
             if not other._member.is_polling:
                 timer = self._loop.call_later(IDLE_S, self._warn_if_idle, other, other._activity())
@@ -77,7 +77,7 @@ class LocalMember:
     def _activity(self) -> object:
         return self._poll_count, self._positions()
 
-    def _warn_if_idle(self, other: "LocalMember", activity: object) -> None:
+    def _warn_if_idle(self, other: LocalMember, activity: object) -> None:
         member = other._member
         if weakref.ref(other) in _members and member.is_member and other._activity() == activity:
             self._stop_watching()

@@ -130,7 +130,7 @@ class Positions:
             ids = {name: metadata.topic_id(name.topic) for name in names}
             times = dict.fromkeys(names, LATEST)
             found = await self._list_offsets(times, LEADER_WAIT_MS, timeout_ms=LEADER_WAIT_MS)
-        except (KafkaError, ValueError):
+        except KafkaError, ValueError:
             # Most groups have committed offsets, so the warning waits until one is missing.
             first.note_ends({}, is_complete=False)
             return
@@ -485,7 +485,7 @@ class Positions:
         for state in filter(_lacks_position, states):
             state.last_error, state.retry_at_ms = error, retry_at_ms
 
-    def _ended(self, asked: list[_Asked], task: "asyncio.Task[None]") -> None:
+    def _ended(self, asked: list[_Asked], task: asyncio.Task[None]) -> None:
         """Report an unexpected exception, which would otherwise leave the consumer waiting."""
         self._in_progress.difference_update(asked)
         if (error := task_error(task, "the consumer cannot look up offsets")) is not None:

@@ -17,17 +17,16 @@ from asyncio.tasks import sleep
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from .ends import Ends
 
-T = TypeVar("T")
 Reader = asyncio.Task[Any] | threading.Thread
 
 CANCEL_STEPS: Final = 10
 """The turns of the event loop that a cancelled reader gets to leave, before the next is refused."""
 
-_looping: Final[ContextVar["weakref.ref[Reader] | None"]] = ContextVar("looping", default=None)
+_looping: Final[ContextVar[weakref.ref[Reader] | None]] = ContextVar("looping", default=None)
 """The task with an `async for`. The tasks that `wait_for` or `gather` start for it inherit this."""
 
 
@@ -85,7 +84,7 @@ class SoleReader:
         return None if loop.starter in (reader, call.reader) else loop.starter
 
 
-class AsyncLoop(AsyncIterator[T]):
+class AsyncLoop[T](AsyncIterator[T]):
     """An iterator that goes on after an exception, where a generator would seem to have ended.
 
     Its generator has to run inside `going_on`.

@@ -49,7 +49,7 @@ from .subscription import PartitionState, Subscription, TopicSelection
 
 log = logging.getLogger(__name__)
 
-threaded_change: Final[ContextVar["asyncio.Task[None] | None"]] = ContextVar(
+threaded_change: Final[ContextVar[asyncio.Task[None] | None]] = ContextVar(
     "threaded_change", default=None
 )
 """In a thread that runs a rebalance listener, the task that waits for the thread."""
@@ -584,9 +584,7 @@ class GroupSession:
         if self._changing is not None and _is_called_by(self._changing):
             raise RuntimeError("a rebalance listener must not fetch records")
 
-    async def _wait_for_change(
-        self, changing: "asyncio.Task[None]", deadline_ms: int | None
-    ) -> bool:
+    async def _wait_for_change(self, changing: asyncio.Task[None], deadline_ms: int | None) -> bool:
         """Wait for the change and raise its exception; return False at the deadline."""
         timeout_s = None
         if deadline_ms is not None:
@@ -689,7 +687,7 @@ class GroupSession:
         return code is ErrorCode.ILLEGAL_GENERATION and member.keeps(offsets, generation)
 
 
-def _is_called_by(changing: "asyncio.Task[None]") -> bool:
+def _is_called_by(changing: asyncio.Task[None]) -> bool:
     """Return whether the listener that this change has called makes the present call."""
     return changing in (asyncio.current_task(), threaded_change.get())
 

@@ -152,12 +152,12 @@ class StartCommits:
 
     def _begin(
         self, attempt: Callable[[], Awaitable[None]], names: list[TopicPartition]
-    ) -> "asyncio.Task[None]":
+    ) -> asyncio.Task[None]:
         task = self._network.loop.create_task(self._commit_quietly(attempt, names))
         task.add_done_callback(self._ended)
         return task
 
-    def _ended(self, task: "asyncio.Task[None]") -> None:
+    def _ended(self, task: asyncio.Task[None]) -> None:
         self._of_owned.discard(task)
         self._of_added.pop(task, None)
         self._fetcher.updated.fire()

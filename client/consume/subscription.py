@@ -70,7 +70,7 @@ class Subscription:
         self._offered: list[Iterator[Any]] = []
         """The iterator of the loan on offer, repeated once for each record that may be taken."""
 
-    def assign(self, names: Iterable[TopicPartition]) -> "list[PartitionState]":
+    def assign(self, names: Iterable[TopicPartition]) -> list[PartitionState]:
         """Read exactly these partitions; return the new ones, which have no position yet."""
         wanted = dict.fromkeys(names)
         new = [PartitionState(name) for name in wanted if name not in self.partitions]
@@ -85,7 +85,7 @@ class Subscription:
         self.interrupt()
         return new
 
-    def assign_during_rebalance(self, names: Iterable[TopicPartition]) -> "list[PartitionState]":
+    def assign_during_rebalance(self, names: Iterable[TopicPartition]) -> list[PartitionState]:
         """Like `assign`; the other partitions stay paused if the next `assign` returns them."""
         paused = self.paused()
         new = self.assign(names)
@@ -102,7 +102,7 @@ class Subscription:
         self.withdraw_offer()
         self.epoch += 1
 
-    def offer(self, loan: "Loan", size: int | None = None) -> tuple[Iterator[Any], Sized]:
+    def offer(self, loan: Loan, size: int | None = None) -> tuple[Iterator[Any], Sized]:
         """Return an iterator over a loan for other threads, and a list that is not empty.
 
         The iterator yields records, or with `size` tuples of exactly that many. `withdraw_offer`
@@ -157,14 +157,14 @@ class Subscription:
             state.end_at(ends.get(name, sys.maxsize))
         self.interrupt()
 
-    def state(self, name: TopicPartition) -> "PartitionState":
+    def state(self, name: TopicPartition) -> PartitionState:
         """Return the state of a partition; raises ValueError if it is not assigned."""
         state = self.partitions.get(name)
         if state is None:
             raise ValueError(f"partition {name[0]}-{name[1]} is not assigned to this consumer")
         return state
 
-    def set_topic_id(self, state: "PartitionState", topic_id: bytes) -> None:
+    def set_topic_id(self, state: PartitionState, topic_id: bytes) -> None:
         """Let the position of a partition belong to this topic id."""
         if len(self._returned_ids) > MAX_FORMER_PARTITIONS + len(self.partitions):
             self._first_ids, self._returned_ids = {}, {}
@@ -172,13 +172,13 @@ class Subscription:
         self._first_ids.setdefault(state.name.topic, topic_id)
         self._returned_ids.setdefault(state.name, topic_id)
 
-    def note_records(self, state: "PartitionState") -> None:
+    def note_records(self, state: PartitionState) -> None:
         """Note that the user gets records of this partition."""
         self._returned_ids[state.name] = state.topic_id
         if state.read_from is None:
             state.read_from = state.position or 0
 
-    def is_successor(self, state: "PartitionState") -> bool:
+    def is_successor(self, state: PartitionState) -> bool:
         """Return whether this consumer has read an earlier topic with the same name."""
         return self._first_ids.get(state.name.topic, state.topic_id) != state.topic_id
 

@@ -16,7 +16,7 @@ only names, and is asked for the ids just before.
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from ...protocol.api.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
 from ...protocol.api.offset_fetch import (
@@ -45,8 +45,6 @@ if TYPE_CHECKING:  # No client needs all of these modules.
     from ...protocol.api.offset_delete import OffsetDeleteResponse
     from ...protocol.api.txn_offset_commit import TxnOffsetCommitResponse
     from .heartbeat_member import HeartbeatMember
-
-T = TypeVar("T")
 
 
 TopicIdOf = Callable[[TopicPartition, int], bytes]
@@ -129,7 +127,9 @@ class Commit:
                 del self.offsets[name]
                 self.replaced.append(name)
 
-    def topics(self, topic_class: Callable[..., T], partition_class: Callable[..., Any]) -> list[T]:
+    def topics[T](
+        self, topic_class: Callable[..., T], partition_class: Callable[..., Any]
+    ) -> list[T]:
         """Return the topics of a request of any version, as `commit_topics` does."""
         by_id: dict[bytes, dict[TopicPartition, OffsetAndMetadata]] = {}
         for name, offset in self.offsets.items():
@@ -174,7 +174,7 @@ async def fetch_topic_ids(
     }
 
 
-def commit_topics(
+def commit_topics[T](
     offsets: CommittedOffsets, topic_class: Callable[..., T], partition_class: Callable[..., Any]
 ) -> list[T]:
     """Return offsets by topic, as OffsetCommit and TxnOffsetCommit need them, in their classes."""

@@ -15,7 +15,7 @@ import sys
 import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from ...hosting.system.processes import register_at_fork
 from ...hosting.system.threads import are_threads_green
@@ -26,8 +26,8 @@ from .threads import start_thread
 LOOP_WAIT_S: Final = END_S + 1
 """How long SIGTERM waits for an event loop."""
 
-Deliver: TypeAlias = Callable[[], Coroutine[Any, Any, None]]
-End: TypeAlias = Callable[[bool], bool]
+type Deliver = Callable[[], Coroutine[Any, Any, None]]
+type End = Callable[[bool], bool]
 """Gets whether the caller is a signal handler; returns False if that must not wait any longer."""
 
 log = logging.getLogger(__name__)

@@ -60,7 +60,7 @@ class BackgroundTask:
             self._task = self._loop.create_task(self._work())
             self._task.add_done_callback(self._ended)
 
-    def _ended(self, task: "asyncio.Task[None]") -> None:
+    def _ended(self, task: asyncio.Task[None]) -> None:
         if self.is_running:
             self._loop.call_later(self._pause_s, self._run)
             self._pause_s = min(2 * self._pause_s, MAX_RESTART_S)
@@ -68,7 +68,7 @@ class BackgroundTask:
             self._on_end(task)
 
 
-def task_error(task: "asyncio.Task[None]", consequence: str) -> KafkaError | None:
+def task_error(task: asyncio.Task[None], consequence: str) -> KafkaError | None:
     """Return the exception of a finished task, or None.
 
     An exception that is not a KafkaError is an internal error. Its message begins with

@@ -17,12 +17,10 @@ from asyncio import _get_running_loop, _set_running_loop  # pyright: ignore[repo
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from ...hosting.system.sockets import SelectorLoop, new_loop
 from ...hosting.system.threads import are_threads_green, has_gevent_threads
-
-Result = TypeVar("Result")
 
 
 def start_thread(function: Callable[[], object], name: str) -> None:
@@ -33,7 +31,7 @@ def start_thread(function: Callable[[], object], name: str) -> None:
         threading.Thread(target=function, name=name, daemon=True).start()
 
 
-async def in_thread(function: Callable[[], Result]) -> Result:
+async def in_thread[Result](function: Callable[[], Result]) -> Result:
     """Like `asyncio.to_thread`, which refuses to work once the main thread has ended."""
     outcome: Future[Result] = Future()
     outcome.set_running_or_notify_cancel()

@@ -11,7 +11,7 @@ because a restarted node may listen on another port.
 """
 
 import asyncio
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ...protocol.api.describe_configs import (
     ConfigResourceType,
@@ -31,8 +31,6 @@ from . import requests
 from .network import Network
 from .outcome import Outcome, raise_first
 
-Response = TypeVar("Response")
-
 CONNECT_TIMEOUT_MS: Final = 2000
 """Short, so that a port behind a firewall causes an error soon. A login may take longer."""
 MAX_IDLE_S: Final = 5.0
@@ -47,7 +45,7 @@ class ControlPlane:
         self._network = network
         self._links: dict[int, ControlLink] = {}
 
-    async def ask(
+    async def ask[Response](
         self, node_id: int, request: object, response_class: type[Response], timeout_ms: int
     ) -> Response:
         """Return a node's response; raises UnsupportedByCluster or the errors of ControlLink."""
@@ -68,7 +66,7 @@ class ControlPlane:
         for link in links.values():
             link.close()
 
-    async def _link(self, node_id: int, timeout_ms: int) -> "ControlLink":
+    async def _link(self, node_id: int, timeout_ms: int) -> ControlLink:
         if (known := self._open_link(node_id)) is not None:
             return known
         host, port = await self._address(node_id, timeout_ms)
@@ -81,7 +79,7 @@ class ControlPlane:
         self._links[node_id] = opened
         return opened
 
-    def _open_link(self, node_id: int) -> "ControlLink | None":
+    def _open_link(self, node_id: int) -> ControlLink | None:
         link = self._links.get(node_id)
         if link is not None and (link.is_closed or link.is_stale):
             link.close()  # The node may have closed only its side.
@@ -133,7 +131,7 @@ class ControlLink:
     @staticmethod
     async def open(
         connector: Connector, host: str, port: int, cluster_id: str, timeout_ms: int
-    ) -> "ControlLink":
+    ) -> ControlLink:
         """Connect; raises CannotConnect."""
         address, connect_ms = f"{host}:{port}", min(timeout_ms, CONNECT_TIMEOUT_MS)
         try:
@@ -155,7 +153,7 @@ class ControlLink:
         """Whether the link has been idle for more than MAX_IDLE_S."""
         return not self._turn.locked() and self._now_s() > self._used_s + MAX_IDLE_S
 
-    async def ask(
+    async def ask[Response](
         self, request: object, response_class: type[Response], timeout_ms: int
     ) -> Response:
         """Return the response; raises KafkaTimeout, NetworkException or the node's error."""

@@ -98,7 +98,7 @@ class TopicInfo:
     @staticmethod
     def of(
         name: str, id: bytes, is_internal: bool, partitions: Sequence[PartitionInfo]
-    ) -> "TopicInfo":
+    ) -> TopicInfo:
         """Create a topic, and find its partitions that have a leader."""
         available = tuple(each.index for each in partitions if each.leader != NO_LEADER)
         return TopicInfo(name, id, is_internal, tuple(partitions), available)

@@ -13,7 +13,7 @@ the controller: after a broken connection, the controller may already have made 
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from ...protocol.api.list_offsets import (
     EARLIEST_TIMESTAMP,
@@ -52,18 +52,19 @@ CONSUMER_REPLICA_ID: Final = -1
 PRESENT_EPOCH: Final = -2
 """Stands for the epoch of the present leader; it is never sent."""
 
-T = TypeVar("T")
 SendChange = Callable[[Connection, int], Awaitable[list[Outcome]]]
 """Sends a change over a connection, and waits for its outcomes; the int is the timeout in ms."""
 
-PartitionResults = dict[TopicPartition, T | KafkaError]
+type PartitionResults[T] = dict[TopicPartition, T | KafkaError]
 """The result of each partition, or the error after which its leader gets the request again."""
 
-QueryLeader = Callable[[int, dict[TopicPartition, int], int], Awaitable[PartitionResults[T]]]
+type QueryLeader[T] = Callable[
+    [int, dict[TopicPartition, int], int], Awaitable[PartitionResults[T]]
+]
 """Sends one request to a leader: its node id, a number for each partition, the timeout in ms."""
 
 
-async def query(
+async def query[T](
     network: Network,
     request: object,
     response_class: type[T],
@@ -100,7 +101,7 @@ async def query_topics(
     return found
 
 
-async def retry(network: Network, attempt: Callable[[int], Awaitable[T]], timeout_ms: int) -> T:
+async def retry[T](network: Network, attempt: Callable[[int], Awaitable[T]], timeout_ms: int) -> T:
     """Call `attempt` with the remaining ms until it succeeds; raises as `query` does."""
     deadline_ms = network.now_ms() + timeout_ms
     reason: KafkaError | None = None
@@ -238,7 +239,7 @@ def epoch_request(
     return OffsetForLeaderEpochRequest(replica_id=CONSUMER_REPLICA_ID, topics=list(topics.values()))
 
 
-async def query_leaders(
+async def query_leaders[T](
     network: Network,
     api: str,
     numbers: Mapping[TopicPartition, int],
@@ -282,7 +283,7 @@ async def query_leaders(
     return found
 
 
-def partition_results(
+def partition_results[T](
     results: Iterable[tuple[TopicPartition, int, T]], reactions: Reactions
 ) -> PartitionResults[T]:
     """Collect (partition, error code, result) triples; raises an error that is not retried."""
@@ -320,7 +321,7 @@ def _by_leader(
     return list(leaders.items())
 
 
-async def _query_once(
+async def _query_once[T](
     network: Network,
     query_leader: QueryLeader[T],
     leader: int,

@@ -11,7 +11,7 @@ server has died since the others found the cluster: see `known_brokers`.
 import logging
 import threading
 from collections.abc import Callable, Iterable
-from typing import Final, TypeAlias
+from typing import Final
 from weakref import WeakSet
 
 from ...hosting.addresses import Address
@@ -22,7 +22,7 @@ from .retry_warnings import RETRIED_WITHIN_MS, RetryWarnings, is_unavailability
 
 log = logging.getLogger(__name__)
 
-KnownBrokers: TypeAlias = dict[frozenset[Address], dict[int, Address]]
+type KnownBrokers = dict[frozenset[Address], dict[int, Address]]
 """By bootstrap servers, the addresses of the brokers that the latest metadata has listed."""
 
 
@@ -39,7 +39,7 @@ class _Process:
         """Replaced with each change. An entry ends with the last client that has its servers."""
         self.inherited_brokers: KnownBrokers = {}
 
-    def find(self, addresses: Iterable[Address]) -> "RetryLog | None":
+    def find(self, addresses: Iterable[Address]) -> RetryLog | None:
         """Return the log of a running client of the cluster that has one of these addresses."""
         wanted = set(addresses)
         with self.lock:

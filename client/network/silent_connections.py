@@ -46,7 +46,7 @@ class SilentConnections:
         """Never replace this connection: its requests are unsafe to repeat, or take long."""
         self._kept.add(connection)
 
-    def wait_longer(self, connection: Connection, answer: "asyncio.Future[Any]") -> None:
+    def wait_longer(self, connection: Connection, answer: asyncio.Future[Any]) -> None:
         """Bear COSTLY_SILENT_S of silence while this request waits: it cannot be sent again."""
         self._costly[answer] = connection
         answer.add_done_callback(self._costly.pop)

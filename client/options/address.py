@@ -41,7 +41,7 @@ class ClusterOptions:
     variable: str | None = None
 
     @classmethod
-    def read(cls, servers: str | None, path: str | None) -> "ClusterOptions":
+    def read(cls, servers: str | None, path: str | None) -> ClusterOptions:
         """Check -b, and read the file of --client-config or of the variable; raises ValueError."""
         if servers is not None:
             parse_servers(servers)

@@ -20,7 +20,7 @@ import re
 from collections.abc import Callable, Mapping
 from datetime import timedelta
 from difflib import get_close_matches
-from typing import Any, Final, ParamSpec, TypeVar, get_args
+from typing import Any, Final, get_args
 
 from ..serializers import utf8_deserializer, utf8_serializer
 from .durations import in_ms
@@ -32,8 +32,6 @@ from .security_options import (
 )
 from .signatures import signature_of
 
-P = ParamSpec("P")
-R = TypeVar("R")
 Reader = Callable[[Any], Any]
 """Converts the value of an option with a Java name; raises ValueError."""
 
@@ -46,7 +44,7 @@ class Default(int):
     """The default of an option, which differs by its type from the same value set by the user."""
 
 
-def suggest_keywords(function: Callable[P, R]) -> Callable[P, R]:
+def suggest_keywords[**P, R](function: Callable[P, R]) -> Callable[P, R]:
     """Check the keyword arguments of a client's constructor, and suggest names for unknown ones.
 
     Raises TypeError for an unknown name, and for a value that is not of the default's type.
@@ -136,7 +134,7 @@ def _check_number(class_name: str, name: str, value: object, default: object) ->
             raise ValueError(f"{class_name}: {name} must be 0 or more, not {value!r}")
 
 
-def value_of(values: Mapping[str, R], option: str, name: str) -> R:
+def value_of[R](values: Mapping[str, R], option: str, name: str) -> R:
     """Return the value for a name; raises ValueError with all valid names."""
     if name not in values:
         raise ValueError(f"{option} must be one of {', '.join(values)}, not {name!r}")

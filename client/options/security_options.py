@@ -4,7 +4,7 @@ No error quotes the value of an option that may be a secret.
 """
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, TypedDict
+from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict
 
 from ...protocol.sasl import read_jaas
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from ...transport.connector import Connector
 
-File: TypeAlias = "str | PathLike[str]"
+type File = str | PathLike[str]
 SecurityProtocol = Literal["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]
 SaslMechanism = Literal["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
 
@@ -26,21 +26,21 @@ class SecurityOptions(TypedDict, total=False):
     """One of PLAINTEXT (default), SSL, SASL_PLAINTEXT and SASL_SSL; the other options need it."""
     ssl_context: "SSLContext | None"
     """An `ssl.SSLContext`, in place of all other `ssl_` options."""
-    ssl_cafile: "File | None"
+    ssl_cafile: File | None
     """The authorities to trust; by default those of the operating system."""
     ssl_cadata: str | None
     """The same as text."""
-    ssl_certfile: "File | None"
+    ssl_certfile: File | None
     """The client certificate with its chain, and perhaps its key."""
     ssl_certdata: str | None
     """The same as text."""
-    ssl_keyfile: "File | None"
+    ssl_keyfile: File | None
     """The key, if it is in another file."""
     ssl_keydata: str | None
     """The same as text."""
     ssl_password: str | bytes | None
     """The password of an encrypted key."""
-    ssl_crlfile: "File | None"
+    ssl_crlfile: File | None
     """A certificate revocation list."""
     ssl_ciphers: str | None
     """The ciphers for TLS 1.2, with OpenSSL's names."""

@@ -1,7 +1,7 @@
 """Finds the parameters of a user's function or class."""
 
 import inspect
-import sys
+from annotationlib import Format
 from collections.abc import Callable
 
 
@@ -10,12 +10,8 @@ def signature_of(
 ) -> inspect.Signature:
     """Do what `inspect.signature` does, but allow undefined names in annotations.
 
-    Since Python 3.14, an annotation may have a name that only type checkers import (PEP 649).
+    An annotation may have a name that only type checkers import (PEP 649).
     """
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format
-
-        return inspect.signature(
-            function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF
-        )
-    return inspect.signature(function, follow_wrapped=follow_wrapped)
+    return inspect.signature(
+        function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF
+    )

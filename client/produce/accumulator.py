@@ -799,7 +799,7 @@ class BatchDelivery:
         self.seen.update(self.first_index + index for index in self.cancelled)
         self._finish()
 
-    def split(self, counts: Sequence[int]) -> "tuple[BatchDelivery, ...]":
+    def split(self, counts: Sequence[int]) -> tuple[BatchDelivery, ...]:
         """Split this delivery like its batch; the n-th returned part has `counts[n]` records."""
         parts = tuple(BatchDelivery(self.topic, self.partition) for _ in counts)
         self.part_ends = tuple(accumulate(counts))
@@ -820,7 +820,7 @@ class BatchDelivery:
         self.timestamps = array("q")
         return self.parts
 
-    def locate(self, index: int) -> "tuple[BatchDelivery, int]":
+    def locate(self, index: int) -> tuple[BatchDelivery, int]:
         """Return the current delivery of this record, and the record's index in it."""
         delivery = self
         while delivery.parts:

@@ -95,7 +95,7 @@ class Delivery:
         return asyncio.CancelledError()
 
     def add_done_callback(
-        self, callback: Callable[["Delivery"], object], /, *, context: Context | None = None
+        self, callback: Callable[[Delivery], object], /, *, context: Context | None = None
     ) -> None:
         """Call `callback(self)` in the event loop once this is done."""
         loop, context = self.get_loop(), copy_context() if context is None else context
@@ -108,7 +108,7 @@ class Delivery:
         else:
             self._batch.waiting.setdefault(self._index, []).append((callback, schedule))
 
-    def remove_done_callback(self, callback: Callable[["Delivery"], object], /) -> int:
+    def remove_done_callback(self, callback: Callable[[Delivery], object], /) -> int:
         """Remove a callback; return how often it was registered."""
         self._follow_split()
         callbacks = self._batch.waiting.pop(self._index, [])

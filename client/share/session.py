@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import takewhile
 from operator import attrgetter
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from ...protocol.api.share_acknowledge import (
     RENEW,
@@ -41,7 +41,6 @@ from .acquired import Acquired
 
 MAX_EPOCH: Final = 2**31 - 1
 
-T = TypeVar("T")
 OnResult = Callable[[KafkaError | None], None]
 
 
@@ -172,7 +171,7 @@ class ShareSession:
         revoked = self._revoked.get(record[:3])
         return self.holds(record, now_ms) or _is_current(revoked, record, now_ms)
 
-    def succeed(self, earlier: "ShareSession", now_ms: int) -> None:
+    def succeed(self, earlier: ShareSession, now_ms: int) -> None:
         """Remember the locks of the session that this one replaces, for `would_hold`."""
         self._revoke(earlier._revoked | earlier._locks, now_ms)
 
@@ -251,7 +250,7 @@ class ShareSession:
         return epoch
 
 
-def _by_topic(values: Mapping[SharePartition, T]) -> Iterable[tuple[bytes, list[T]]]:
+def _by_topic[T](values: Mapping[SharePartition, T]) -> Iterable[tuple[bytes, list[T]]]:
     """Group the values by topic id, in the order of their partitions."""
     topics: dict[bytes, list[T]] = {}
     for name in sorted(values):

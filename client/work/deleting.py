@@ -52,7 +52,7 @@ class SeenTopic:
     outage_count: int
     asked_ms: int
 
-    def unchanged_in(self, later: "SeenTopic") -> set[TopicPartition]:
+    def unchanged_in(self, later: SeenTopic) -> set[TopicPartition]:
         """Return the partitions whose offsets still have the same records."""
         if later.topic_id != self.topic_id or later.outage_count != self.outage_count:
             return set()

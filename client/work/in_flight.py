@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Set
 from heapq import heapify, heappop, heappush
 from itertools import count
-from typing import Final, Generic, TypeVar
+from typing import Final, TypeVar
 
 from ..record import ConsumerRecord
 
@@ -99,7 +99,7 @@ class Work:
 W = TypeVar("W", bound=Work)
 
 
-class InFlight(ABC, Generic[W]):
+class InFlight[W: Work](ABC):
     """The records that one worker has taken and not finished: ready, running or backing off.
 
     Times are in seconds of any monotonic clock.

@@ -10,15 +10,13 @@ a task in its TaskGroup fails. `tasks/lifespan.py` then enters it again, and rep
 import math
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from .handler import CannotStartHandler, Postpone, Retry, decision_of
 
 FIRST_WAIT_S: Final = 0.5
 MAX_WAIT_S: Final = 15.0
 _STATE: Final = "_minikafka_lifespan"
-
-E = TypeVar("E", bound=BaseException)
 
 
 def next_wait_s(last_s: float) -> float:
@@ -64,7 +62,7 @@ class LifespanState(NamedTuple):
         return ended
 
 
-def attach_state(error: E, state: LifespanState) -> E:
+def attach_state[E: BaseException](error: E, state: LifespanState) -> E:
     """Store in a job's error the state by which the worker has to judge it; return the error.
 
     By default, the worker uses the present state in its own process. But a child has its own

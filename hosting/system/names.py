@@ -15,7 +15,7 @@ from .sockets import in_connection_order
 from .threads import are_threads_green
 
 
-def start_look_up(host: str) -> "asyncio.Future[list[Any]]":
+def start_look_up(host: str) -> asyncio.Future[list[Any]]:
     """Return a future with the result or the error of `socket.getaddrinfo`."""
     loop = asyncio.get_running_loop()
     future: asyncio.Future[list[Any]] = loop.create_future()
@@ -31,7 +31,7 @@ def start_look_up(host: str) -> "asyncio.Future[list[Any]]":
 
     # With gevent, the thread would be a greenlet, which never runs while uvloop waits.
     if not are_threads_green():
-        with suppress(RuntimeError):  # Python 3.12 starts no thread while it exits.
+        with suppress(RuntimeError):  # Python starts no thread while it exits.
             _thread.start_new_thread(look_up, ())
             return future
     return loop.create_task(loop.getaddrinfo(host, None, type=socket.SOCK_STREAM))

@@ -16,9 +16,7 @@ import asyncio
 import queue
 import sys
 from types import BuiltinFunctionType
-from typing import Final, Generic, TypeVar
-
-Item = TypeVar("Item")
+from typing import Final
 
 _NATIVE_SELECTORS: Final = "EpollSelector", "KqueueSelector"
 
@@ -30,7 +28,7 @@ class ThreadsCannotRun(RuntimeError):
 ThreadsCannotRun.__module__ = "minikafka.errors"  # where programs import it
 
 
-class ThreadQueue(Generic[Item]):
+class ThreadQueue[Item]:
     """A `queue.SimpleQueue` for the present kind of threads. That of gevent loses real ones."""
 
     def __init__(self) -> None:

@@ -50,7 +50,7 @@ class ParsedSchema:
         """Return the same text for all schemas that Java regards as equal, with equal docs."""
         return json_text.meaning(self._types.printed(is_resolved=True, sort=True))
 
-    def problems(self, writer: "ParsedSchema") -> list[str]:
+    def problems(self, writer: ParsedSchema) -> list[str]:
         """Return why this schema cannot read all data of the other one."""
         found = _Checker(self._types, writer._types).compare(self._types.root, writer._types.root)
         return sorted(_named(each, "the root") for each in found)

@@ -11,12 +11,12 @@ Apache's Python library keeps attributes that Java drops, and refuses schemas th
 import re
 from collections.abc import Iterable
 from decimal import Decimal
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, cast
 
 from . import json_text
 
-Type: TypeAlias = Any
-Attributes: TypeAlias = dict[str, Any]
+type Type = Any
+type Attributes = dict[str, Any]
 
 PRIMITIVES: Final = ("null", "boolean", "int", "long", "float", "double", "bytes", "string")
 RECORDS: Final = ("record", "error")

@@ -159,7 +159,7 @@ def _shown_bytes(kind: Attributes, data: bytes) -> str | dict[str, str]:
             return data.decode()
         if avro_logical.is_decimal(kind):
             return avro_logical.decimal_text(kind, data)
-    except (ValueError, ArithmeticError):
+    except ValueError, ArithmeticError:
         return {"base64": b64encode(data).decode()}
     return b64encode(data).decode()
 

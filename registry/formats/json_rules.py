@@ -16,7 +16,7 @@ property with a default may become required, and `format` is only an annotation.
 import re
 from collections.abc import Callable, Iterator
 from decimal import Decimal
-from typing import Any, Final, NamedTuple, TypeAlias, cast
+from typing import Any, Final, NamedTuple, cast
 
 from referencing.exceptions import Unresolvable
 from referencing.jsonschema import DRAFT202012
@@ -51,13 +51,13 @@ class Node(NamedTuple):
         """The schema, or nothing if that is true or false."""
         return {} if isinstance(self.schema, bool) else self.schema
 
-    def child(self, schema: Any) -> "Node":
+    def child(self, schema: Any) -> Node:
         """Return a part of this schema."""
         resource: Any = DRAFT202012.create_resource(schema)
         has_id = isinstance(schema, dict) and not resource.contents.get("$id", "#").startswith("#")
         return Node(schema, self.resolver.in_subresource(resource) if has_id else self.resolver)
 
-    def parts(self) -> list["Node"]:
+    def parts(self) -> list[Node]:
         """Return this schema and all that it includes by `$ref` and `allOf`."""
         found: list[Node] = [self]
         for each in found:
@@ -68,12 +68,12 @@ class Node(NamedTuple):
             found += (new for new in included if all(new.schema is not old.schema for old in found))
         return found
 
-    def unions(self) -> list[list["Node"]]:
+    def unions(self) -> list[list[Node]]:
         """Return the branches of `anyOf` and those of `oneOf`."""
         return [list(map(self.child, self.keywords[k])) for k in UNIONS if k in self.keywords]
 
 
-Rule: TypeAlias = Callable[[Node, Node, str, str], Iterator[str]]
+type Rule = Callable[[Node, Node, str, str], Iterator[str]]
 """Takes a reader, a writer, the type and the path of the value, and yields the problems."""
 
 

@@ -108,7 +108,7 @@ class ParsedSchema:
         """Return the canonical text: as for Confluent, the order of the keys counts."""
         return self.text(normalize=normalize)
 
-    def problems(self, writer: "ParsedSchema") -> list[str]:
+    def problems(self, writer: ParsedSchema) -> list[str]:
         """Return why this schema does not accept all that the other one does."""
         return json_rules.problems(self._root, writer._root)
 

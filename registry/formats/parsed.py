@@ -1,11 +1,11 @@
 """What every format offers. PURE."""
 
 from collections.abc import Callable, Sequence
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
-Dependencies: TypeAlias = Sequence[tuple[str, str]]
+type Dependencies = Sequence[tuple[str, str]]
 """The names and texts of the schemas that one schema uses, each after those that it uses itself."""
-Encode: TypeAlias = Callable[[Any], bytes]
+type Encode = Callable[[Any], bytes]
 """Takes a value of JSON with Decimal in place of float. Its ValueError names the field."""
 
 

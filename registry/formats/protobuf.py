@@ -118,7 +118,7 @@ class ParsedSchema:
         """Return the descriptor in Base64, for `format=serialized`."""
         return b64encode(self._file.SerializeToString()).decode()
 
-    def problems(self, writer: "ParsedSchema") -> list[str]:
+    def problems(self, writer: ParsedSchema) -> list[str]:
         """Return why this schema cannot read all messages of the other one."""
         ours, theirs = self._descriptor, writer._descriptor
         if ours.package != theirs.package:
@@ -182,7 +182,7 @@ def _from_base64(text: str) -> FileDescriptorProto | None:
     """Return None for the text of a .proto file, which has other characters."""
     try:
         return FileDescriptorProto.FromString(b64decode(text.strip(), validate=True))
-    except (ValueError, DecodeError):
+    except ValueError, DecodeError:
         return None
 
 

@@ -7,7 +7,7 @@ follows it; see `protobuf_maps`.
 """
 
 from collections.abc import Iterable, Iterator
-from typing import Any, Final, TypeAlias, cast
+from typing import Any, Final, cast
 
 from google.protobuf import text_encoding, text_format
 from google.protobuf.descriptor_pb2 import (
@@ -22,7 +22,7 @@ from google.protobuf.message_factory import GetMessageClass
 
 from .protobuf_options import VERBATIM_NUMBER
 
-Messages: TypeAlias = dict[str, DescriptorProto]
+type Messages = dict[str, DescriptorProto]
 """The messages of one scope in their order, by their full names."""
 
 MAX_FIELD_NUMBER: Final = 2**29 - 1

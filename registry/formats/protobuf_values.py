@@ -159,5 +159,5 @@ def _base64(value: Any) -> str:
     try:
         standard = value.replace("-", "+").replace("_", "/") + "=" * (-len(value) % 4)
         return urlsafe_b64encode(b64decode(standard, validate=True)).decode()
-    except (ValueError, AttributeError):
+    except ValueError, AttributeError:
         raise ValueError(f"bytes must be in Base64, not {value!r:.50}") from None

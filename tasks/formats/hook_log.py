@@ -26,7 +26,7 @@ class TopicEnds(NamedTuple):
     leader_epochs: Mapping[int, int] = MappingProxyType({})
     """The epochs in which the offsets were listed; a stored checkpoint may have none."""
 
-    def since(self, earlier: "TopicEnds") -> dict[int, range]:
+    def since(self, earlier: TopicEnds) -> dict[int, range]:
         """Return, by partition, the offsets that were added since the `earlier` end offsets."""
         starts = earlier.offsets if earlier.topic_id == self.topic_id else dict[int, int]()
         new = {index: range(starts.get(index, 0), end) for index, end in self.offsets.items()}
@@ -61,7 +61,7 @@ def parse_checkpoint(value: bytes) -> Checkpoint | None:
         epochs = {int(index): int(e) for index, e in members.get("leader_epochs", {}).items()}
         ends = TopicEnds(members["topic_id"], offsets, epochs)
         return Checkpoint(frozenset(members["hooks"]), int(members["first_mark"]), ends)
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         return None
 
 

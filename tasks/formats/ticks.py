@@ -61,7 +61,7 @@ def parse_states(value: bytes) -> dict[str, ScheduleState] | None:
     """Return the schedules' states in a record's value, by name; None if it is not valid."""
     try:
         rows = [{name: each[name] for name in _TYPES} for each in json.loads(value)["schedules"]]
-    except (ValueError, TypeError, KeyError, RecursionError):
+    except ValueError, TypeError, KeyError, RecursionError:
         return None
     is_valid = all(isinstance(row[name], kind) for row in rows for name, kind in _TYPES.items())
     return {row["name"]: ScheduleState(**row) for row in rows} if is_valid else None

@@ -45,13 +45,13 @@ class Event(NamedTuple):
     @classmethod
     def create(
         cls, topic: str, value: bytes | None, key: bytes | None, headers: Headers | None
-    ) -> "Event":
+    ) -> Event:
         """Return an event with a new id; raises TypeError and ValueError."""
         event_id = uuid.UUID(bytes=os.urandom(16), version=4)  # Tests replace `uuid.uuid4`.
         return cls(str(event_id), int(now_s() * 1000), *_checked(topic, key, value, headers))
 
     @classmethod
-    def parse(cls, envelope: bytes) -> "Event":
+    def parse(cls, envelope: bytes) -> Event:
         """Return the event in a row; raises ValueError."""
         try:
             version, event_id, published_ms, *record = cast("Any", msgpack).unpackb(envelope)

@@ -22,12 +22,12 @@ class Lanes(NamedTuple):
     value: int
 
     @classmethod
-    def of_key(cls, lane: int) -> "Lanes":
+    def of_key(cls, lane: int) -> Lanes:
         """Select the events with the same topic and key as the one with the hash `lane`."""
         return cls(0, lane)
 
     @classmethod
-    def of_topic(cls, lane: int) -> "Lanes":
+    def of_topic(cls, lane: int) -> Lanes:
         """Select the events with the same topic as the one with the hash `lane`."""
         return cls(KEY_BITS, lane >> KEY_BITS)
 

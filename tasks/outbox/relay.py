@@ -26,7 +26,7 @@ from asyncio.tasks import sleep
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from ...client.blocking.background_loop import background_loop
@@ -56,7 +56,6 @@ REST_S: Final = 30
 PURGE_EVERY_S: Final = 60.0
 NO_EFFECT: Final = "DELETE has no effect; check the table's triggers and policies"
 
-T = TypeVar("T")
 Senders = Callable[[float | None], Sender]
 """Returns a queue's `Sender` with this time limit in seconds, or with None its own."""
 
@@ -226,7 +225,7 @@ class Relay:
             self.report("the rows of sent jobs stay", cause, logging.ERROR)
 
 
-def wait_for_cluster(
+def wait_for_cluster[T](
     step: Coroutine[Any, Any, T], renew: Callable[[], None], stop: threading.Event | None
 ) -> T:
     """Run a coroutine in the background loop, and call `renew` every RENEW_S until it ends.

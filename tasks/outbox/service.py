@@ -5,7 +5,7 @@ import contextlib
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable
 from functools import partial
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from ...client.producer import Headers
@@ -19,10 +19,8 @@ from .sweeper import in_threads, keep_sweeping
 PUBLISHERS: Final = WeakKeyDictionary[QueueCluster, set["OutboxService[Any]"]]()
 """For each cluster of the test kit, the outboxes in which its test has published."""
 
-D = TypeVar("D", bound=Database)
 
-
-class OutboxService(Generic[D]):
+class OutboxService[D: Database]:
     """Sends the events of one outbox and counts its waiting rows, once for all its queues."""
 
     def __init__(

@@ -83,7 +83,7 @@ async def _run(workers: list[Worker], client_id: str) -> None:
     """Work until a signal; raises KafkaError, or ServiceFailed if a record stops the worker."""
     try:
         await Worker.run_until_signal(*workers)
-    except (asyncio.CancelledError, KeyboardInterrupt):
+    except asyncio.CancelledError, KeyboardInterrupt:
         raise
     except BaseException as error:  # A handler may raise anything, even SystemExit(0).
         notes: list[str] = getattr(error, "__notes__", [])

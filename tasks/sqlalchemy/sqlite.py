@@ -59,7 +59,7 @@ def _begin_before_savepoint(
 def _autocommits(driver: Any) -> bool:
     """Return whether a SQLite connection is in autocommit mode, set in either of two ways.
 
-    Python 3.12 has added the attribute `autocommit`, which aiosqlite does not expose.
+    aiosqlite does not expose the attribute `autocommit` of its connection.
     """
     with contextlib.suppress(sqlite3.ProgrammingError):  # The connection is for another thread.
         if getattr(getattr(driver, "_conn", driver), "autocommit", None) is True:
@@ -67,7 +67,7 @@ def _autocommits(driver: Any) -> bool:
     return driver.isolation_level is None
 
 
-def _lock() -> "threading.RLock":
+def _lock() -> threading.RLock:
     return _locks.setdefault(os.getpid(), threading.RLock())
 
 

@@ -98,7 +98,7 @@ class RetryRouter:
                 before, self._progress = self._progress, await self._fetch_progress()
             self._with_room = partitions_with_room(before, self._progress, self.window)
             self._fresh_until_s = monotonic_s() + FRESH_S
-        except (KafkaError, TimeoutError):  # The consumer reports outages.
+        except KafkaError, TimeoutError:  # The consumer reports outages.
             self._with_room, self._fresh_until_s = None, monotonic_s() + WAIT_S
         finally:
             self._looking = None

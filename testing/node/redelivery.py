@@ -33,7 +33,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field
 from http.client import HTTPException
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from ...broker.group.classic.group import ClassicGroup
@@ -70,8 +70,8 @@ from .port import NodeWithPort
 from .request_faults import Request, RequestFault
 from .share_redelivery import ShareRedelivery
 
-Offsets: TypeAlias = dict[TopicPartition, int]
-Row: TypeAlias = tuple[int, float, str, str, int]
+type Offsets = dict[TopicPartition, int]
+type Row = tuple[int, float, str, str, int]
 """A connection's lowest fetch in a partition: offset, time, client id, topic id (hex) and index."""
 
 PEER_TIMEOUT_S: Final = 5.0
@@ -367,7 +367,7 @@ def _ask(url: str) -> list[Row]:
     try:
         with closing(JsonClient(url, timeout_s=PEER_TIMEOUT_S)) as client:
             return [tuple(row) for row in client.request("GET", "/fetched")]
-    except (OSError, HTTPException, ValueError):
+    except OSError, HTTPException, ValueError:
         return []
 
 

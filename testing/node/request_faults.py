@@ -232,7 +232,7 @@ class FaultHooks:
         server.dispatcher.after.append(self._after)
 
     @classmethod
-    def of(cls, server: Server) -> "FaultHooks":
+    def of(cls, server: Server) -> FaultHooks:
         """Return the hooks of a node; install them at the first call."""
         installed = (each for each in server.dispatcher.before if isinstance(each, cls))
         return next(installed, None) or cls(server)

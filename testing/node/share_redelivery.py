@@ -12,7 +12,7 @@ Each leader does this once for a group, and again after a reset or restore.
 """
 
 from collections.abc import Callable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from ...broker.share.state import SharePartitionKey
 from ...broker.share.window import ACQUIRED, Window
@@ -20,7 +20,7 @@ from ...protocol.api.share_acknowledge import ACCEPT, REJECT, RELEASE
 from ..faults import Stage
 from .node import TestedNode
 
-Offset: TypeAlias = tuple[SharePartitionKey, int]
+type Offset = tuple[SharePartitionKey, int]
 
 
 class ShareRedelivery:

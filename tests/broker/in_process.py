@@ -164,7 +164,7 @@ class RawClient(Connection):
         self._correlation_id = 0
 
     @staticmethod
-    async def connect(address: tuple[str, int]) -> "RawClient":
+    async def connect(address: tuple[str, int]) -> RawClient:
         """Open a connection to `address`."""
         return RawClient(*await asyncio.open_connection(*address))
 
@@ -194,7 +194,7 @@ class RawClient(Connection):
             (size,) = _INT32.unpack(await self._reader.readexactly(4))
             return await self._reader.readexactly(size)
 
-    async def is_silent(self, other: "RawClient", request: Any) -> bool:
+    async def is_silent(self, other: RawClient, request: Any) -> bool:
         """Whether this client has received nothing by the time that `other` gets a response."""
         await other.call(request)
         return not self._reader._buffer  # type: ignore[attr-defined] # streams cannot be peeked
@@ -328,14 +328,13 @@ async def serving(
 def as_after_kill(data_dir: Path) -> Path:
     """Copy a running node's directory, as a `kill -9` would leave it now."""
     copy = data_dir.with_name(data_dir.name + "-killed")
-    shutil.copytree(data_dir, copy, copy_function=_copy_unless_removed)
+    # The node's background thread may remove a directory or a file after it has been listed.
+    for directory, _, names in data_dir.walk():
+        (target := copy / directory.relative_to(data_dir)).mkdir()
+        for name in names:
+            with suppress(FileNotFoundError):
+                shutil.copy2(directory / name, target)
     return copy
-
-
-def _copy_unless_removed(source: str, target: str) -> None:
-    """Copy a file, unless the node's background thread has removed it since it was listed."""
-    with suppress(FileNotFoundError):
-        shutil.copy2(source, target)
 
 
 def last_version(request_class: type) -> int:

@@ -14,7 +14,7 @@ under load, so that the cluster has to get along with it.
 import itertools
 import time
 from collections.abc import Callable, Mapping
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from minikafka.testing.cluster import Cluster
 
@@ -53,7 +53,7 @@ class World(Protocol):
         ...
 
 
-Fault: TypeAlias = Callable[[World], None]
+type Fault = Callable[[World], None]
 
 
 def kill_the_leader(world: World) -> None:

@@ -70,7 +70,7 @@ class ClusterTrial:
         self.witnessed = 0
         """How many records the history has in the end."""
 
-    def __enter__(self) -> "ClusterTrial":
+    def __enter__(self) -> ClusterTrial:
         with ExitStack() as stack:
             self.network = stack.enter_context(separate_network())
             self.cluster = stack.enter_context(

@@ -8,7 +8,6 @@ import asyncio
 import threading
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TypeAlias
 
 from minikafka import TopicPartition
 
@@ -43,7 +42,7 @@ class Commits(Progress):
         self.acknowledged.update(offsets)
 
 
-Commit: TypeAlias = Callable[[str, str, Commits, float, threading.Event], None]
+type Commit = Callable[[str, str, Commits, float, threading.Event], None]
 """(bootstrap, topic, commits, pause_s, stop)"""
 
 
@@ -61,7 +60,7 @@ def commit(
                 if offsets := next_offsets(await consumer.poll(POLL_MS, POLL_RECORDS)):
                     try:
                         await asyncio.wait_for(consumer.commit(offsets), DEADLINE_S)
-                    except (client.error, TimeoutError):
+                    except client.error, TimeoutError:
                         continue  # What it read is read again, or the next commit is behind it.
                     commits.note({TopicPartition(topic, each): offsets[each] for each in offsets})
                     await asyncio.sleep(pause_s)

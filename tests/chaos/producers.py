@@ -9,7 +9,7 @@ import asyncio
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from minikafka.protocol.records import Record
 from minikafka.testing.ledger import Fault, Ledger
@@ -62,7 +62,7 @@ def faults_of(
     return [fault for fault in faults if fault.kind not in allowed]
 
 
-Produce: TypeAlias = Callable[[str, str, Sent, bool, threading.Event], None]
+type Produce = Callable[[str, str, Sent, bool, threading.Event], None]
 """(bootstrap, topic, ledger, is_idempotent, stop)"""
 
 

@@ -32,7 +32,7 @@ from multiprocessing import get_context
 from multiprocessing.managers import BaseManager
 from random import Random
 from types import TracebackType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ..support.waiting import DEADLINE_S
 
@@ -41,7 +41,6 @@ MAX_CHUNKS: Final = 64
 """How many chunks of one direction may be under way, before the sender has to wait."""
 Address = tuple[str, int]
 Pair = tuple[int, int]
-T = TypeVar("T")
 
 
 @dataclass
@@ -145,7 +144,7 @@ class FaultyNetwork:
         self._servers: list[asyncio.Server] = []
         self._open: dict[asyncio.Task[None], tuple[Pair, list[Direction]]] = {}
 
-    def __enter__(self) -> "FaultyNetwork":
+    def __enter__(self) -> FaultyNetwork:
         self.start()
         return self
 
@@ -184,7 +183,7 @@ class FaultyNetwork:
         """Nothing goes this way until it is healed."""
         self._run(self._set((source, destination), is_cut=True))
 
-    def cut_off(self, node: int, others: "list[int] | tuple[int, ...]") -> None:
+    def cut_off(self, node: int, others: list[int] | tuple[int, ...]) -> None:
         """Nothing goes between a node and the others, either way."""
         for other in others:
             self.cut(node, other)
@@ -215,7 +214,7 @@ class FaultyNetwork:
         """No faults any more, anywhere."""
         self._run(self._heal())
 
-    def _run(self, work: Coroutine[Any, Any, T]) -> T:
+    def _run[T](self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result(DEADLINE_S)
 
     def _faults_of(self, pair: Pair) -> Faults:

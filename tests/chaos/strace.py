@@ -44,7 +44,7 @@ class Strace:
 def _are_traced(tasks: Path) -> bool:
     try:
         return all(_TRACED.search((task / "status").read_text()) for task in tasks.iterdir())
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False  # A thread has just ended.
 
 

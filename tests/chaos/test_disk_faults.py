@@ -10,7 +10,6 @@ import gc
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
-from typing import TypeAlias
 
 import pytest
 
@@ -37,7 +36,7 @@ from . import strace
 from .strace import Strace, needs_strace
 
 TOPIC = "orders"
-StartNode: TypeAlias = Callable[..., Broker]
+type StartNode = Callable[..., Broker]
 DISK = "6m"
 BALLAST_BYTES = 2 << 20
 VALUE_BYTES = 20_000
@@ -274,7 +273,7 @@ async def next_frame(client: RawClient) -> bytes | None:
     """The next answer, or None at the end of the connection."""
     try:
         return await client.receive_frame()
-    except (asyncio.IncompleteReadError, ConnectionError):
+    except asyncio.IncompleteReadError, ConnectionError:
         return None
 
 

@@ -10,7 +10,6 @@ import os
 import time
 from collections.abc import Callable
 from random import Random
-from typing import TypeAlias
 
 import pytest
 
@@ -32,7 +31,7 @@ KILLED_WHEN_EVERYBODY_IS_BACK = 0.5  # the others also hit producers that find t
 KILLED_WHILE_IT_STARTS = 0.2  # the share of kills that also hit the recovery from the last one
 MAX_START_S = 0.5
 
-Tell: TypeAlias = Callable[[str], None]
+type Tell = Callable[[str], None]
 
 SMALL_SEGMENTS = {"segment.bytes": "65536", "index.interval.bytes": "1024"}
 """So that kills hit the rolling of segments."""

@@ -100,7 +100,7 @@ class Trial:
                 worker.kill()
                 worker.wait()
 
-    def _begin(self) -> "subprocess.Popen[bytes]":
+    def _begin(self) -> subprocess.Popen[bytes]:
         self._lives += 1
         module = "minikafka.tests.chaos.worker_life"
         return subprocess.Popen([sys.executable, "-m", module, *self._arguments, str(self._lives)])

@@ -18,7 +18,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import zip_longest
 from math import inf
-from typing import Any, TypeAlias
+from typing import Any
 
 from minikafka import KafkaError, TopicPartition
 from minikafka.sync import AdminClient
@@ -57,7 +57,7 @@ COPIER_OPTIONS: Mapping[str, Mapping[str, Any]] = {
     },
 }
 
-Contents: TypeAlias = Sequence[Sequence[bytes]]
+type Contents = Sequence[Sequence[bytes]]
 """The committed values of each partition."""
 
 

@@ -21,7 +21,7 @@ class Queue:
     def __init__(self, servers: str) -> None:
         self.servers, self.name = servers, f"queue-{uuid4().hex}"
 
-    async def create(self, partition_count: int = 1, **configs: object) -> "Queue":
+    async def create(self, partition_count: int = 1, **configs: object) -> Queue:
         configs |= {"auto_offset_reset": "earliest"}
         changes = [ConfigChange(f"share.{k.replace('_', '.')}", str(v)) for k, v in configs.items()]
         group = ConfigResource.group(self.name)

@@ -100,7 +100,7 @@ class Host:
         self._stack = stack
         self._errors = errors
 
-    def start(self, row: Row) -> "subprocess.Popen[str]":
+    def start(self, row: Row) -> subprocess.Popen[str]:
         """Return the process when it is ready for the signal."""
         kind, _, worker = row.host.partition(" ")
         if kind == "gunicorn":
@@ -113,7 +113,7 @@ class Host:
             self._expect_ready(process)
         return process
 
-    def _gunicorn(self, worker: str, application: str) -> "subprocess.Popen[str]":
+    def _gunicorn(self, worker: str, application: str) -> subprocess.Popen[str]:
         worker = worker.replace("uvicorn", "uvicorn.workers.UvicornWorker")
         with socket.create_server(("127.0.0.1", 0)) as listener:
             options = ["--bind", f"fd://{listener.fileno()}", "--no-control-socket", "-k", worker]
@@ -132,7 +132,7 @@ class Host:
             assert response.read().startswith(b"HTTP/1.1 200 ")
         return process
 
-    def _notebook(self) -> "subprocess.Popen[str]":
+    def _notebook(self) -> subprocess.Popen[str]:
         """Python's prompt gets the same interrupt as a kernel, and goes on with the next cell."""
         cells = [
             "from host_programs import *",
@@ -150,7 +150,7 @@ class Host:
         self._expect_ready(process)
         return process
 
-    def _python(self, *arguments: str, **options: Any) -> "subprocess.Popen[str]":
+    def _python(self, *arguments: str, **options: Any) -> subprocess.Popen[str]:
         with self._errors.open("w") as errors:
             process = subprocess.Popen(
                 [sys.executable, *arguments],
@@ -165,7 +165,7 @@ class Host:
         self._stack.callback(kill_group, process.pid)
         return process
 
-    def _expect_ready(self, process: "subprocess.Popen[str]") -> None:
+    def _expect_ready(self, process: subprocess.Popen[str]) -> None:
         assert process.stdout is not None
         assert process.stdout.readline() == "ready\n", self._errors.read_text()
 

@@ -129,7 +129,7 @@ async def test_a_record_whose_processing_raises_is_delivered_again(queue, is_cau
 async def test_a_task_that_only_makes_the_call_has_not_processed_its_record(queue):
     with contextlib.suppress(LookupError):
         async with queue.member(acquire_mode="batch_optimized") as member:
-            await asyncio.create_task(member.getone())  # As `wait_for` does in Python 3.11.
+            await asyncio.create_task(member.getone())  # A task of its own, which then ends.
             await asyncio.gather(member.getone(), member.getmany(DEADLINE_MS, 1))
             raise LookupError
     assert await queue.rest() == [(1, 2), (2, 2), (3, 2), (4, 2)]

@@ -329,7 +329,7 @@ class Cancelling:
         self._coroutine = coroutine
         self._waits = waits
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         error = None
         for number in count():
             try:

@@ -36,7 +36,7 @@ class Flow:
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._run)
 
-    def __enter__(self) -> "Flow":
+    def __enter__(self) -> Flow:
         """Begin."""
         self._thread.start()
         return self

@@ -10,7 +10,7 @@ On a busy machine, another node may become the controller at any time, always in
 
 from collections.abc import Iterator
 from functools import partial
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -24,7 +24,7 @@ from ..support.adapters.minikafka_client import MinikafkaClient
 from ..support.agreement import Cluster
 from ..support.waiting import DEADLINE_S, block_until, carry_out
 
-Onlooker: TypeAlias = partial[Client]
+type Onlooker = partial[Client]
 TOPIC = "seen"
 NODES = {1, 2, 3}
 
@@ -81,7 +81,7 @@ def wait_for(onlooker: Onlooker, brokers: set[int]) -> View:
         nonlocal seen
         try:
             seen, controller = view(new_client), controller_of(onlooker.args[0])
-        except (kafka.errors.KafkaError, confluent.KafkaException, KafkaError, TimeoutError):
+        except kafka.errors.KafkaError, confluent.KafkaException, KafkaError, TimeoutError:
             return False  # Whom it asked may just have been killed.
         return (
             seen.brokers == brokers

@@ -167,6 +167,6 @@ def elect_preferred_leaders(cluster: Cluster) -> bool:
     try:
         with AdminClient(bootstrap_servers=cluster.bootstrap_servers) as admin:
             admin.elect_leaders(ElectionType.PREFERRED)
-    except (PreferredLeaderNotAvailable, RequestTimedOut):
+    except PreferredLeaderNotAvailable, RequestTimedOut:
         return False
     return True

@@ -186,7 +186,7 @@ def test_a_share_group_under_churn_loses_nothing_and_repeats_no_acceptance(
                 end=" ",
             )
             assert not findings, findings[:5]
-        except (AssertionError, KafkaError):
+        except AssertionError, KafkaError:
             made.write_story(tmp_path / "story.jsonl")
             (tmp_path / "brokers.log").write_text(cluster.log)
             print(f"\n   round {number:2} failed, seed {SEED}: see {tmp_path}")

@@ -50,7 +50,7 @@ def metadata_log(data: bytes) -> None:
     files = MemoryFiles({_LOG: content})
     try:
         controller = Controller.open(files, "data", WallClock(), Random(1), Confirmed())
-    except (UnknownRecord, CorruptLog, ForeignDirectory):
+    except UnknownRecord, CorruptLog, ForeignDirectory:
         return
     finally:
         assert files.contents[_LOG] == content

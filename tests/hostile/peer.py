@@ -39,7 +39,7 @@ class Peer:
     @asynccontextmanager
     async def open(
         address: tuple[str, int], tally: Tally, receive_buffer_bytes: int = 0
-    ) -> AsyncIterator["Peer"]:
+    ) -> AsyncIterator[Peer]:
         """Connect; at the end the connection is reset."""
         peer = await Peer.connect(address, tally, receive_buffer_bytes)
         try:
@@ -50,7 +50,7 @@ class Peer:
     @staticmethod
     async def connect(
         address: tuple[str, int], tally: Tally, receive_buffer_bytes: int = 0
-    ) -> "Peer":
+    ) -> Peer:
         """Connect; raises Closed when nobody takes the connection."""
         sock = socket.socket()
         sock.setblocking(False)

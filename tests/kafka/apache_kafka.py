@@ -70,7 +70,7 @@ class ApacheKafka:
         *,
         is_secure: bool = False,
         more_listeners: Sequence[str] = (),
-        joins: "ApacheKafka | None" = None,
+        joins: ApacheKafka | None = None,
         node_id: int = 1,
         ports: Sequence[int] = (),
         **settings: str,
@@ -127,7 +127,7 @@ class ApacheKafka:
         )
         self._process: subprocess.Popen[bytes] | None = None
 
-    def start(self) -> "ApacheKafka":
+    def start(self) -> ApacheKafka:
         """Start, and return when it answers clients."""
         command = [*self._java, "kafka.Kafka", str(self._properties)]
         with self.log_file.open("ab") as log:

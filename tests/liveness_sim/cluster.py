@@ -69,7 +69,7 @@ class NetworkWorld(SimulatedCluster):
         """Start a task whose error is a violation."""
         return asyncio.create_task(self._reporting(work))
 
-    def play(self, story: Callable[["NetworkWorld"], Awaitable[None]]) -> list[str]:
+    def play(self, story: Callable[[NetworkWorld], Awaitable[None]]) -> list[str]:
         """Start the nodes, run the story, and return the violations."""
 
         async def main() -> list[str]:

@@ -31,7 +31,7 @@ def is_running(pid_file: Path) -> bool:
     """A process that nobody has waited for counts as ended."""
     try:
         return Path(f"/proc/{pid_file.read_text()}/stat").read_text().rpartition(") ")[2][0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

@@ -111,7 +111,7 @@ class SenderProgram(Program):
             self.queue._cluster, self.queue._topic, ENQUEUE_TIMEOUT_S, is_share=self.queue.share
         )
 
-    def send(self, *jobs: JobHistory) -> "asyncio.Task[None]":
+    def send(self, *jobs: JobHistory) -> asyncio.Task[None]:
         """Begin one call that enqueues these jobs."""
         return self.process.create_task(self._send(jobs))
 
@@ -259,7 +259,7 @@ class WorkerProgram(Program):
             await self._call(job, attempt)
         except Postpone:
             raise
-        except (Exception, asyncio.CancelledError):
+        except Exception, asyncio.CancelledError:
             job.failures[attempt] += not self.process.is_dead
             raise
         finally:

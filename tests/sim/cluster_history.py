@@ -73,7 +73,7 @@ class Count(NamedTuple):
         return " ".join(map(str, self)).encode()
 
     @classmethod
-    def decode(cls, value: bytes) -> "Count":
+    def decode(cls, value: bytes) -> Count:
         """Return the count in a record."""
         transaction, *numbers = value.decode().split()
         return cls(transaction, *map(int, numbers))

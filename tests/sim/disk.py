@@ -20,7 +20,7 @@ import errno
 import os
 import posixpath
 from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from minikafka.protocol.primitives import Buffer
 
@@ -49,7 +49,7 @@ class SetName(NamedTuple):
 
     number: int
     name: str
-    node: "Node"
+    node: Node
 
 
 class DropName(NamedTuple):
@@ -65,7 +65,7 @@ class Rename(NamedTuple):
     number: int
     source: str
     target: str
-    node: "Node"
+    node: Node
 
 
 class FileNode:
@@ -101,7 +101,7 @@ class DirectoryNode:
 
     __slots__ = ("content", "durable", "pending")
 
-    def __init__(self, durable: "dict[str, Node] | None" = None) -> None:
+    def __init__(self, durable: dict[str, Node] | None = None) -> None:
         self.durable = durable if durable is not None else {}
         self.content = dict(self.durable)
         self.pending: list[SetName | DropName | Rename] = []
@@ -113,7 +113,7 @@ class DirectoryNode:
             self.pending = []
 
 
-Node: TypeAlias = FileNode | DirectoryNode
+type Node = FileNode | DirectoryNode
 
 
 def apply_to_bytes(durable: bytes, operations: Sequence[Write | Truncate]) -> bytes:

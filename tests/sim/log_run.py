@@ -62,7 +62,7 @@ class Features:
         )
 
     @staticmethod
-    def drawn(random: Random, flush: str) -> "Features":
+    def drawn(random: Random, flush: str) -> Features:
         """Return the features of a seed."""
         producers = random.random() < 0.7
         return Features(
@@ -181,7 +181,7 @@ class LogRun:
         """The current partition."""
         return self._alive.partition
 
-    def run(self) -> "LogRun":
+    def run(self) -> LogRun:
         """Run all steps, or until the disk fails."""
         try:
             self._start()

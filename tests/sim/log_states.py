@@ -51,7 +51,7 @@ class Sample:
     """Called with each state: operation, choice, and content of the disk."""
     _seen: set[object] = field(default_factory=set)
 
-    def run(self) -> "Sample":
+    def run(self) -> Sample:
         """Run the seed and check its states."""
         features = Features.drawn(Random(self.seed), self.flush)
         run = LogRun(self.seed, features)

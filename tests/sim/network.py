@@ -54,7 +54,7 @@ class Network(Medium):
 
     def listen(
         self, factory: Callable[[], Protocol], host: str, port: int, *, is_serving: bool
-    ) -> "Listener":
+    ) -> Listener:
         """Return a new listener; raises OSError if the address is in use."""
         address = host, port or self._free_port()
         if address in self._listeners:
@@ -64,7 +64,7 @@ class Network(Medium):
         self._listeners[address] = listener
         return listener
 
-    def forget_listener(self, listener: "Listener") -> None:
+    def forget_listener(self, listener: Listener) -> None:
         """Remove a listener."""
         if self._listeners.get(listener.address) is listener:
             del self._listeners[listener.address]
@@ -184,7 +184,7 @@ class Listener:
         self._network = network
 
     @property
-    def sockets(self) -> list["Listener"]:
+    def sockets(self) -> list[Listener]:
         """The listener itself, which also has the methods of a socket."""
         return [self]
 

@@ -60,7 +60,7 @@ class NodePromise:
     """Topics that are being created or deleted, and may exist or not."""
     is_serving: bool = False
 
-    def copy(self) -> "NodePromise":
+    def copy(self) -> NodePromise:
         """Return a copy of the current state."""
         return replace(self, topics=dict(self.topics))
 
@@ -108,7 +108,7 @@ class NodeRun:
         self._starts = 0
         self._served: ServedNode
 
-    def run(self) -> "NodeRun":
+    def run(self) -> NodeRun:
         """Run all steps, with restarts of the node."""
         while self.steps > 0 and self.failure is None:
             run_simulated(self._live())

@@ -25,7 +25,7 @@ class NodeSample:
     failures: list[Failure] = field(default_factory=list)
     _taken: list[tuple[int, int, SimulatedDisk, NodePromise, Random]] = field(default_factory=list)
 
-    def run(self) -> "NodeSample":
+    def run(self) -> NodeSample:
         """Run the seed, and then check its states."""
         run = NodeRun(self.seed, self.flush)
         run.disk.on_operation = lambda: self._take(run)

@@ -20,7 +20,7 @@ from contextlib import suppress
 from contextvars import Context, ContextVar
 from typing import Any
 
-PROCESS: "ContextVar[Process | None]" = ContextVar("PROCESS", default=None)
+PROCESS: ContextVar[Process | None] = ContextVar("PROCESS", default=None)
 """The process of the current callback; None for the network and for the test itself."""
 NETWORK_CONTEXT = Context()
 """The context for callbacks of the network."""

@@ -25,7 +25,7 @@ class Scenario(World):
             Setup(seed, nodes, producers=0, readers=0, members=0, observers=observers, **setup)
         )
 
-    def play(self, story: Callable[["Scenario"], Awaitable[None]]) -> None:
+    def play(self, story: Callable[[Scenario], Awaitable[None]]) -> None:
         """Start all nodes, run the story, and fail at any violation."""
         self._story = story
         violations = self.run().violations

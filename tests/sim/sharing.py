@@ -163,7 +163,7 @@ class WorkingClient(Visitor):
                 self._acknowledge(consumer, record, _verdict(record))
 
     def _acknowledge(self, consumer: ShareConsumer, record: ShareRecord, kind: Any) -> None:
-        def ended(result: "asyncio.Future[None]") -> None:
+        def ended(result: asyncio.Future[None]) -> None:
             if result.exception() is None:
                 noted.confirmed_s = self.loop.now_s
 

@@ -18,7 +18,7 @@ class Stream(asyncio.Protocol):
         self._waiter: asyncio.Future[None] | None = None
 
     @staticmethod
-    async def connect(address: tuple[str, int]) -> "Stream":
+    async def connect(address: tuple[str, int]) -> Stream:
         """Open a connection in the running loop."""
         _, stream = await asyncio.get_running_loop().create_connection(Stream, *address)
         return stream

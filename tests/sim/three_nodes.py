@@ -34,7 +34,7 @@ class ThreeNodes(SimulatedCluster):
         self.admin: AdminClient
         self.producer: Producer
 
-    def run(self, test: Callable[["ThreeNodes"], Awaitable[None]]) -> None:
+    def run(self, test: Callable[[ThreeNodes], Awaitable[None]]) -> None:
         """Start the nodes, and run `test` as a client."""
         servers = self.bootstrap
 

@@ -43,7 +43,7 @@ class Socket:
 class Pipe:
     """One direction of a connection."""
 
-    def __init__(self, medium: Medium, link: Link, to: "Transport") -> None:
+    def __init__(self, medium: Medium, link: Link, to: Transport) -> None:
         self.unread_bytes = 0
         """The number of bytes that were sent but not yet read by the peer."""
         self._medium = medium
@@ -133,7 +133,7 @@ class Transport(asyncio.Transport):
         process: Process | None,
         address: Address,
         peer: Address,
-        on_lost: Callable[["Transport"], None],
+        on_lost: Callable[[Transport], None],
     ) -> None:
         super().__init__({"sockname": address, "peername": peer})
         self.process = process
@@ -151,7 +151,7 @@ class Transport(asyncio.Transport):
         self._is_full = False  # the protocol was asked to pause
         self._waits_to_end = False  # closed, but full
 
-    def connect(self, other: "Transport", forth: Link, back: Link) -> None:
+    def connect(self, other: Transport, forth: Link, back: Link) -> None:
         """Create the pipes between this transport and the other one."""
         self._other, other._other = other, self
         self.outgoing = other.incoming = Pipe(self._medium, forth, other)

@@ -195,7 +195,7 @@ def _signature(called: Callable[..., Any]) -> list[str]:
     """The parameters as Python code, without types; nothing where Python cannot tell."""
     try:
         found = inspect.signature(called).parameters.values()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return []
     parameters = [
         each.replace(annotation=each.empty, default=_default(each.default))

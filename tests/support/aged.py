@@ -59,7 +59,7 @@ class History(NamedTuple):
     ids: int = 20_000
     """The number of groups ("group-0"), of share groups ("share-0") and of transactional ids."""
 
-    def scaled(self, factor: float) -> "History":
+    def scaled(self, factor: float) -> History:
         """Return a shorter history."""
         return History(*(max(1, round(each * factor)) for each in self))
 

@@ -5,15 +5,12 @@ The active profile of Hypothesis holds that share, also for tests that do not us
 
 import os
 from collections.abc import Iterable, Sequence
-from typing import TypeVar
 
 import pytest
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis.internal.conjecture import providers
 
 ALL_EXAMPLES = 100
-
-T = TypeVar("T")
 
 
 def register_profiles() -> None:
@@ -47,12 +44,12 @@ def rounds(variable: str, count: int) -> int:
     return int(os.environ.get(variable, scaled(count)))
 
 
-def sample(cases: Sequence[T]) -> Sequence[T]:
+def sample[T](cases: Sequence[T]) -> Sequence[T]:
     """Return this run's share of the cases, from the first one on."""
     return cases if is_long() else cases[::5]
 
 
-def variants(cases: Iterable[T], *kept: T) -> list[object]:
+def variants[T](cases: Iterable[T], *kept: T) -> list[object]:
     """Return the parameters of a test, and mark all but the `kept` ones as long."""
     return [each if each in kept else pytest.param(each, marks=pytest.mark.long) for each in cases]
 

@@ -63,7 +63,7 @@ class ScriptedBroker:
         self._is_stopped = False
         self._writers: list[asyncio.StreamWriter] = []
 
-    async def __aenter__(self) -> "ScriptedBroker":
+    async def __aenter__(self) -> ScriptedBroker:
         self._is_stopped = False
         self._server = await asyncio.start_server(self._serve, "127.0.0.1", self.port)
         return self
@@ -111,7 +111,7 @@ class ScriptedBroker:
                     break
                 if answer is not SILENCE:
                     writer.write(answer)
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             pass
         finally:
             writer.close()

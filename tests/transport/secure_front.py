@@ -69,7 +69,7 @@ class SecureFront:
             "sasl_oauth_token_provider": lambda: TOKEN,
         } | changed
 
-    async def __aenter__(self) -> "SecureFront":
+    async def __aenter__(self) -> SecureFront:
         self._server = await asyncio.start_server(self._accept, HOST, self.port, ssl=self.tls)
         return self
 

@@ -59,7 +59,7 @@ class Firefox:
                 self.errors.append(message["params"]["text"])
 
     @contextmanager
-    def open(self, url: str, width: int = 1366) -> Iterator["Frame"]:
+    def open(self, url: str, width: int = 1366) -> Iterator[Frame]:
         """Show a page in a new tab; fail at the end if the console has an error."""
         self.errors.clear()
         tab = self.send("browsingContext.create", type="tab")["context"]
@@ -102,7 +102,7 @@ class Frame(NamedTuple):
         self.until(element)
         return element
 
-    def frame(self, selector: str) -> "Frame":
+    def frame(self, selector: str) -> Frame:
         """Scroll to a frame, and return it."""
         element = self.find(selector)
         self.evaluate(f"{element}.scrollIntoView({{ block: 'center' }})")

@@ -76,7 +76,7 @@ class Search:
         """Return a stored schedule, unless it is damaged or from another exercise."""
         try:
             part, size, moves = schedule = Schedule.parse(text)
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return None
         if not 1 <= part <= len(self._world.PARTS) or size not in self._world.SIZES:
             return None

@@ -43,12 +43,12 @@ class Story(NamedTuple):
     schedule: str = ""
 
     @staticmethod
-    def from_json(fields: list[Any]) -> "Story":
+    def from_json(fields: list[Any]) -> Story:
         """Return the story that `json.dumps` has turned into lists."""
         steps = [Step(text, [*map(Node._make, nodes)], *rest) for text, nodes, *rest in fields[4]]
         return Story(*fields)._replace(steps=steps)
 
-    def in_language(self, language: str) -> "Story":
+    def in_language(self, language: str) -> Story:
         """Return the story with translated sentences."""
         problem, hint, title, legend = (translated(each, language) for each in self[:4])
         steps = [each._replace(text=translated(each.text, language)) for each in self.steps]

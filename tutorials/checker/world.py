@@ -39,7 +39,7 @@ class Schedule(NamedTuple):
     moves: Sequence[Move]
 
     @staticmethod
-    def parse(text: str) -> "Schedule":
+    def parse(text: str) -> Schedule:
         """Read a text such as "1, 3, time_out A, ask A B"; raises ValueError and TypeError."""
         part, size, *moves = text.split(",")
         return Schedule(int(part), int(size), [Move(*each.split()) for each in moves])

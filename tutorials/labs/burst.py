@@ -209,7 +209,7 @@ class Burst:
                     await asyncio.sleep(TICK_S)
                 calls.create_task(call(number, due_s))
 
-    async def _follow(self, sending: "asyncio.Task[None]", end_s: float) -> None:
+    async def _follow(self, sending: asyncio.Task[None], end_s: float) -> None:
         """Show the progress and kill a worker; return when no more jobs are expected."""
         plan, tally, alive = self._plan, self._tally, list(self._workers)
         while time.monotonic() < end_s + plan.max_late_s:

@@ -21,7 +21,7 @@ from collections.abc import Callable, Coroutine
 from dataclasses import asdict
 from pathlib import Path
 from subprocess import PIPE, Popen
-from typing import IO, Any, Final, TypeVar
+from typing import IO, Any, Final
 
 from ...hosting.system.processes import OWN_SESSION, on_end_of_input
 from ...hosting.system.signals import on_signal
@@ -32,8 +32,6 @@ STOP_TIMEOUT_S: Final = 30.0
 POLL_S: Final = 0.01
 LOG_TAIL_BYTES: Final = 1000
 READY: Final = "ready"
-
-Settings = TypeVar("Settings")
 
 
 class ChildFailed(Exception):
@@ -127,13 +125,15 @@ def _first_line(output: IO[bytes]) -> str:
         return output.readline().decode()
 
 
-def run(main: Callable[[Settings], Coroutine[Any, Any, None]], kind: type[Settings]) -> None:
+def run[Settings](
+    main: Callable[[Settings], Coroutine[Any, Any, None]], kind: type[Settings]
+) -> None:
     """In the child: run `main` on the kind of event loop that a node uses."""
     with asyncio.Runner(loop_factory=new_node_loop) as runner:
         runner.run(main(begin(kind)))
 
 
-def begin(kind: type[Settings]) -> Settings:
+def begin[Settings](kind: type[Settings]) -> Settings:
     """In the child: let the parent stop this process, and return the settings that it passed."""
     on_end_of_input(lambda: signal.raise_signal(signal.SIGTERM))
     return kind(**json.loads(sys.argv[1]))

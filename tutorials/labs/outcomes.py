@@ -29,8 +29,8 @@ class Outcomes:
     count: int
     began: float = 0.0
     status: bytearray = field(default_factory=bytearray)
-    started_s: "array[float]" = field(default_factory=lambda: array("d"))
-    ended_s: "array[float]" = field(default_factory=lambda: array("d"))
+    started_s: array[float] = field(default_factory=lambda: array("d"))
+    ended_s: array[float] = field(default_factory=lambda: array("d"))
 
     def __post_init__(self) -> None:
         """Create a row with the status UNSENT for each request."""

@@ -49,7 +49,7 @@ class Handler:
         self._journal_file = open(journal, "ab", buffering=0)  # noqa: SIM115
         self._null_device = open(os.devnull, "w", buffering=1, encoding="utf-8")  # noqa: SIM115
 
-    def __reduce__(self) -> tuple[type["Handler"], tuple[Kind, int, str]]:
+    def __reduce__(self) -> tuple[type[Handler], tuple[Kind, int, str]]:
         """Let another process create its own handler, because open files cannot be pickled."""
         return Handler, (self._kind, self._parts, self._journal)
 

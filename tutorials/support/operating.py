@@ -104,7 +104,7 @@ def _is_intact(data_dir: Path) -> bool:
     """Return whether a broker's logs are free of the bit flip that the chapter makes."""
     try:
         return not any(b"Order" in each.read_bytes() for each in data_dir.glob("orders-0/*.log"))
-    except (FileNotFoundError, PermissionError):  # The broker is replacing the file.
+    except FileNotFoundError, PermissionError:  # The broker is replacing the file.
         return False
 
 

@@ -41,7 +41,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from ....protocol.consumer_protocol import (
     CONSUMER_PROTOCOL_TYPE,
@@ -90,7 +90,7 @@ class GroupLimits:
     initial_rebalance_delay_ms: int
 
 
-Protocols: TypeAlias = tuple[tuple[str, bytes], ...]
+type Protocols = tuple[tuple[str, bytes], ...]
 """Names of assignment strategies, preferred ones first, with the member's subscription for each."""
 
 
@@ -166,10 +166,10 @@ class Save:
     """Effect: write `group` to the log; then call `then` with the error or NONE, and the time."""
 
     group: GroupMetadataValue
-    then: "Callable[[ErrorCode, int], list[Effect]]"
+    then: Callable[[ErrorCode, int], list[Effect]]
 
 
-Effect: TypeAlias = Joined | Synced | Save
+type Effect = Joined | Synced | Save
 
 
 @dataclass(slots=True)
@@ -765,7 +765,7 @@ class ClassicGroup:
             effects.append(self._joined(member, handle))
         return effects
 
-    def _add_reason(self, subject: "Member | str", event: str) -> None:
+    def _add_reason(self, subject: Member | str, event: str) -> None:
         """Remember a reason for the next generation, unless there are enough for the log."""
         if len(self._reasons) < MAX_REASONS:
             self._reasons[f"{subject} {event}"] = None

@@ -7,11 +7,11 @@ They use the algorithms of the classic strategies `sticky` and `range` in `proto
 """
 
 from collections.abc import Callable, Mapping
-from typing import Final, TypeAlias
+from typing import Final
 
 from ....protocol.assignors import Assignment, MemberSubscription, RangeAssignor, assign_sticky
 
-Assign: TypeAlias = Callable[[Mapping[str, int], Mapping[str, MemberSubscription]], Assignment]
+type Assign = Callable[[Mapping[str, int], Mapping[str, MemberSubscription]], Assignment]
 """Gets the partition count of each topic, and the members; `owned` is their last target."""
 
 

@@ -20,7 +20,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from ....protocol.consumer_protocol import decode_versioned
 from ....protocol.errors import ErrorCode, Refusal
@@ -142,12 +142,7 @@ class ModernMember:
         return f"member {loggable(f'{self.client_id}-{self.member_id[:8]}')}"
 
 
-MemberT = TypeVar("MemberT", bound=ModernMember)
-HeartbeatT = TypeVar("HeartbeatT", bound=Heartbeat)
-T = TypeVar("T")
-
-
-class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
+class ModernGroup[MemberT: ModernMember, HeartbeatT: Heartbeat](AnyGroup):
     """The members, epochs and target assignment of a group. Times are monotonic.
 
     A subclass also adds the checks of commits and `describe`.
@@ -399,7 +394,7 @@ class ModernGroup(AnyGroup, Generic[MemberT, HeartbeatT]):
         self._count(before, member.topic_names)
         return True
 
-    def _merge(self, member: MemberT, stored: T, sent: T | None) -> T:
+    def _merge[T](self, member: MemberT, stored: T, sent: T | None) -> T:
         """Return the next value of a member's field, and mark its record as unsaved if it is new.
 
         If the heartbeat has `sent` None or an equal value, the result is the object `stored`.

@@ -13,7 +13,7 @@ The numbers are the record types, with which the keys start. All values have ver
 """
 
 from collections.abc import Iterable
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from ....protocol.codec import array, field, message, struct
 from ....protocol.consumer_protocol import encode_versioned
@@ -21,7 +21,7 @@ from ....protocol.primitives import INT32, INT64, UUID
 
 NO_KEY = -1
 
-PartitionId: TypeAlias = tuple[bytes, int]
+type PartitionId = tuple[bytes, int]
 """A topic id and the index of a partition."""
 
 

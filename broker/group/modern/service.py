@@ -9,7 +9,7 @@ import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 from ....protocol.errors import ErrorCode, Refusal
 from ...coordinator.node_parts import NodeParts
@@ -24,12 +24,11 @@ from .group import JOIN_EPOCH, Heartbeat, ModernGroup, Reply
 WAKE_UP_S = 6.0
 """Time for a heartbeat after the machine was asleep: the usual interval is five seconds."""
 
-GroupT = TypeVar("GroupT", bound=ModernGroup[Any, Any])
 
 log = logging.getLogger("minikafka.group")
 
 
-class ModernGroups(ABC, Generic[GroupT]):
+class ModernGroups[GroupT: ModernGroup[Any, Any]](ABC):
     """Serves the groups of one kind. `GroupCoordinator.modern` creates it at its first use."""
 
     group_class: type[GroupT]
@@ -120,7 +119,7 @@ class ModernGroups(ABC, Generic[GroupT]):
             group.start(self._timers.now_ms())
             self.save(shard, state)
 
-    def resigned(self, shard: GroupShard) -> None:
+    def resigned(self, shard: GroupShard) -> None:  # noqa: B027 - a subclass may have none
         """End the work for the groups of a shard, if there can be any besides timers and writes."""
 
     def _group_for(

@@ -1,7 +1,5 @@
 """The committed offsets in requests: OffsetCommit, and TxnOffsetCommit for transactions."""
 
-from typing import Generic, TypeVar
-
 from ....protocol.api.offset_commit import (
     OffsetCommitRequestPartition,
     OffsetCommitRequestTopic,
@@ -18,10 +16,8 @@ from ...metadata.image import TopicImage
 from ...requests.context import Context
 from .topics import find_topic
 
-ResultT = TypeVar("ResultT", OffsetCommitResponsePartition, TxnOffsetCommitResponsePartition)
 
-
-class RequestedCommits(Generic[ResultT]):
+class RequestedCommits[ResultT: (OffsetCommitResponsePartition, TxnOffsetCommitResponsePartition)]:
     """The valid commits of a request, which are written together, and the results to respond."""
 
     def __init__(self, result_class: type[ResultT], context: Context) -> None:

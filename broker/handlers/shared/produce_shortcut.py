@@ -72,7 +72,7 @@ class Shortcuts:
         self._by_start: dict[bytes, Shortcut] = {}
         self._lengths: list[int] = []
 
-    def find(self, frame: memoryview) -> "Shortcut | None":
+    def find(self, frame: memoryview) -> Shortcut | None:
         """Return the shortcut for a request, with its batch in `data`; None if there is none."""
         for end in self._lengths:
             shortcut = self._by_start.get(_start(frame, end))
@@ -262,7 +262,7 @@ def _batch(frame: memoryview, position: int, is_flexible: bool) -> memoryview | 
                 return None
         if length != end - position or frame[position + ATTRIBUTES_LOW_BYTE] & TRANSACTIONAL_BIT:
             return None
-    except (ProtocolError, struct_error, IndexError):
+    except ProtocolError, struct_error, IndexError:
         return None  # The ordinary path reports the error.
     return frame[position:end]
 

@@ -16,7 +16,7 @@ requests of a producer to one broker use the same connection.
 """
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from ....protocol.api import ApiKey
 from ....protocol.api.produce import ProduceRequest, ProduceRequestPartition, ProduceRequestTopic
@@ -37,9 +37,9 @@ from .topics import find_replica, find_topic
 FIRST_VERSION_THAT_ADDS = 12
 """The first version whose clients leave it to the broker to add partitions."""
 
-RefusedPartition: TypeAlias = tuple[ProduceRequestTopic, int, AppendResult]
+type RefusedPartition = tuple[ProduceRequestTopic, int, AppendResult]
 """A partition whose batch is refused: its topic and index, and the error."""
-Resume: TypeAlias = Callable[[Iterable[RefusedPartition]], None]
+type Resume = Callable[[Iterable[RefusedPartition]], None]
 
 
 class FirstBatch(NamedTuple):

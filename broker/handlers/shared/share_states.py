@@ -2,14 +2,12 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from ...share.state import SharePartitionKey
 
-TopicT = TypeVar("TopicT")
 
-
-async def for_each_partition(
+async def for_each_partition[TopicT](
     request: Any,
     topic_class: Callable[..., TopicT],
     result_of: Callable[[SharePartitionKey, Any], Awaitable[object]],

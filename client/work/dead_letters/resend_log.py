@@ -36,7 +36,7 @@ class Batch(NamedTuple):
     leader_epoch: int = NO_EPOCH
     """The partition's epoch when the letters were read; old entries lack it."""
 
-    def with_only(self, offsets: Iterable[int]) -> "Batch":
+    def with_only(self, offsets: Iterable[int]) -> Batch:
         """Return a set of just the dead letters at these offsets, which are in this block."""
         return self._replace(bits=sum(1 << each % BLOCK_OFFSETS for each in set(offsets)))
 
@@ -84,7 +84,7 @@ class ResendLog:
         key = batch.partition, batch.block
         self._blocks[key] = self._blocks.get(key, 0) | batch.bits
 
-    def beyond(self, other: "ResendLog") -> list[Batch]:
+    def beyond(self, other: ResendLog) -> list[Batch]:
         """Return the dead letters that are resent according to this log, but not to `other`."""
         new = {key: bits & ~other._blocks.get(key, 0) for key, bits in self._blocks.items()}
         return [Batch(*key, bits) for key, bits in new.items() if bits]

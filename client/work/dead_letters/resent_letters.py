@@ -137,7 +137,7 @@ class ResentLetters:
                     await other.note_unfinished()
                 await other._note_own_records()
 
-    def twins(self) -> "list[ResentLetters]":
+    def twins(self) -> list[ResentLetters]:
         """Return the other dead letter topics that resend to the same original topics."""
         others = filter(None, self._others.values())
         return [each for each in others if each.log.destinations & self._destinations]

@@ -114,13 +114,13 @@ class WorkCommits:
         if self._background is not None:
             self._background.cancel()
 
-    def _start_task(self, commit: Coroutine[None, None, None]) -> "asyncio.Task[None]":
+    def _start_task(self, commit: Coroutine[None, None, None]) -> asyncio.Task[None]:
         task = asyncio.create_task(commit)
         self._tasks.add(task)
         task.add_done_callback(self._task_ended)
         return task
 
-    def _task_ended(self, task: "asyncio.Task[None]") -> None:
+    def _task_ended(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
         if not task.cancelled() and (error := task.exception()) is not None:
             self._on_refused(error)

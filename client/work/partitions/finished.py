@@ -215,7 +215,7 @@ def decode(commit: OffsetAndMetadata, group_id: str, partition: int) -> Finished
             tuple(Span(*map(index, each)) for each in spans),
             tuple(accumulate(map(index, steps), initial=commit.offset))[1:],
         )
-    except (ValueError, TypeError, RecursionError, zlib.error):
+    except ValueError, TypeError, RecursionError, zlib.error:
         return None
 
 

@@ -127,7 +127,7 @@ class PartitionWork:
         passed = self.committable - self.stored_offset
         return max(passed + (now.size if now else 0) - (then.size if then else 0), 0)
 
-    def inherit(self, former: "PartitionWork", topic_id: bytes) -> None:
+    def inherit(self, former: PartitionWork, topic_id: bytes) -> None:
         """Take over the records that this worker finished when it last owned the partition.
 
         This does nothing if the topic was replaced, or the group's offset has changed since then.

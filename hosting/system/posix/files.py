@@ -8,9 +8,9 @@ import errno
 import fcntl
 import os
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
-Flush: TypeAlias = Callable[[int], None]
+type Flush = Callable[[int], None]
 """Flushes the file with this descriptor to the disk."""
 
 NO_LINK = os.O_NOFOLLOW

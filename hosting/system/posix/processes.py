@@ -79,7 +79,7 @@ def trim_heap() -> None:
     """Return freed memory to the operating system, where the C library is glibc."""
     try:
         import ctypes  # Imported on use, for a fast start.
-    except (OSError, ImportError):  # No file descriptor is free, or Python was built without it.
+    except OSError, ImportError:  # No file descriptor is free, or Python was built without it.
         return
     trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
     if trim is not None:

@@ -26,7 +26,6 @@ from contextlib import suppress
 from ctypes.wintypes import DWORD, HANDLE, LPCWSTR, LPVOID
 from stat import IO_REPARSE_TAG_MOUNT_POINT, S_ISDIR, S_ISREG, S_IWRITE
 from threading import Event, Lock
-from typing import TypeVar
 
 NO_LINK = ONLY_DIRECTORY = 0
 HAS_DEVICE_NAMES: bool = True
@@ -43,7 +42,6 @@ _REPLACE_WITH_POSIX_SEMANTICS = 3
 _LOCKED_BYTE = 1 << 30
 """Far beyond the end of the file, since no other process can read a locked byte."""
 
-Result = TypeVar("Result")
 
 _kernel = ctypes.WinDLL("kernel32", use_last_error=True)
 _kernel.CreateFileW.argtypes = LPCWSTR, DWORD, DWORD, LPVOID, DWORD, DWORD, HANDLE
@@ -253,7 +251,9 @@ def _replace_open_file(source: str, target: str) -> bool:
     return bool(is_renamed)
 
 
-def _retry(call: Callable[[], Result], delays_s: Sequence[float] = RETRY_DELAYS_S) -> Result:
+def _retry[Result](
+    call: Callable[[], Result], delays_s: Sequence[float] = RETRY_DELAYS_S
+) -> Result:
     """Repeat a call while another program holds its file, by default for about two seconds."""
     for delay_s in delays_s:
         with suppress(PermissionError):

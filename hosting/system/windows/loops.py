@@ -44,7 +44,7 @@ class _Loop(asyncio.BaseEventLoop):
             return super().call_soon_threadsafe(*arguments, **options)
 
     def time(self) -> float:
-        """Return the time in seconds; before Python 3.13, the usual clock has steps of 15.6 ms."""
+        """Return the time in seconds, also while a test has replaced the clocks of `time`."""
         return monotonic_s()
 
     async def sock_connect(self, sock: socket.socket, address: Any) -> None:
@@ -94,7 +94,7 @@ class SelectorLoop(_Loop, asyncio.SelectorEventLoop):
 class _Proactor(asyncio.IocpProactor):
     """Skips a client that resets while it is accepted; asyncio stops listening (cpython#93821)."""
 
-    def accept(self, listener: socket.socket) -> "asyncio.Future[Any]":
+    def accept(self, listener: socket.socket) -> asyncio.Future[Any]:
         """Return a future with the next connection and its address."""
         return asyncio.create_task(self._accept(listener))
 

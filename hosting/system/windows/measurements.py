@@ -11,7 +11,7 @@ from ctypes.wintypes import DWORD, HANDLE
 from typing import Any
 
 CAN_MEASURE_LATENCY: bool = False
-"""Timers have steps of 15.6 ms, and so has the clock before Python 3.13."""
+"""Timers have steps of 15.6 ms."""
 
 
 class _MemoryCounters(ctypes.Structure):

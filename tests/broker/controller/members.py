@@ -44,7 +44,7 @@ class Cluster:
     @staticmethod
     async def begin(
         data_dir: Path, config: BrokerConfig | None = None, files: Files | None = None
-    ) -> "Cluster":
+    ) -> Cluster:
         """Return a cluster in which broker 1 is registered."""
         cluster = Cluster(controller_of(data_dir, files), config or CONFIG)
         await cluster.controller.start()

@@ -123,7 +123,7 @@ class Writes:
     count: int = 0
 
     @staticmethod
-    async def of(node: ServedNode) -> "Writes":
+    async def of(node: ServedNode) -> Writes:
         """Create the topic `orders` and return its group's changes."""
         topic_id = await node.create("orders")
         await RawMember.of(node)

@@ -51,7 +51,7 @@ class Transactions:
         self._offsets_partitions = offsets_partitions
 
     @staticmethod
-    async def of(node: ServedNode, clock: SetClock | None = None) -> "Transactions":
+    async def of(node: ServedNode, clock: SetClock | None = None) -> Transactions:
         """Create the topic `orders`, and start the coordinator."""
         await node.create("orders", partitions=2)
         await RawMember.of(node)

@@ -38,7 +38,7 @@ class RawMember:
         self.generation = -1
 
     @staticmethod
-    async def of(node: ServedNode, instance_id: str | None = None) -> "RawMember":
+    async def of(node: ServedNode, instance_id: str | None = None) -> RawMember:
         """Connect a new member, once there is a coordinator."""
         await node.call(FindCoordinatorRequest(coordinator_keys=[GROUP]))
         return RawMember(await node.connect(), instance_id)

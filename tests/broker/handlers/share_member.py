@@ -42,7 +42,7 @@ class ShareMember:
             }
         return answer
 
-    async def join(self, *topics: str, count: int = 1) -> "ShareMember":
+    async def join(self, *topics: str, count: int = 1) -> ShareMember:
         """Send heartbeats until the member has `count` partitions."""
         await self.node.call(FindCoordinatorRequest(coordinator_keys=[self.group_id]))
         async with asyncio.timeout(DEADLINE_S):

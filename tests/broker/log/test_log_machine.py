@@ -50,7 +50,7 @@ class Batch(NamedTuple):
     data: bytes
 
     @staticmethod
-    def of(data: Buffer) -> "Batch":
+    def of(data: Buffer) -> Batch:
         """From its bytes."""
         header = read_header(data)
         return Batch(header.base_offset, header.next_offset, list(iterate(data)), bytes(data))

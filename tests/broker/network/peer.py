@@ -23,7 +23,7 @@ class Peer(Connection):
         self.cluster_id = cluster_id
 
     @staticmethod
-    async def connect(served: ServedNode) -> "Peer":
+    async def connect(served: ServedNode) -> Peer:
         """Connect, with the cluster id of the node."""
         streams = await asyncio.open_connection(*served.node.control_address)
         return Peer(*streams, parts_of(served.node).controller.image.cluster_id)

@@ -109,7 +109,7 @@ async def test_requests_to_a_hanging_broker_end_when_another_one_takes_over(
 
 
 async def test_a_failed_attempt_that_no_request_waits_for_is_not_an_error() -> None:
-    """Since Python 3.14, `asyncio.shield` would report it to the event loop."""
+    """`asyncio.shield` would report it to the event loop."""
     loop, errors = asyncio.get_running_loop(), list[object]()
     loop.set_exception_handler(lambda _, context: errors.append(context))
     async with ScriptedBroker({API_VERSIONS: lambda _: SILENCE}) as broker:

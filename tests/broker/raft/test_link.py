@@ -72,7 +72,7 @@ class Far:
                     writer.write(encode(self.voters, self.cluster_id))
                 else:
                     await self.answer(question, writer)
-        except (EOFError, ConnectionError):
+        except EOFError, ConnectionError:
             writer.close()
 
 
@@ -279,7 +279,7 @@ class SlowNode:
         self.link = Link(self, ("h", 2), lambda: "c", lambda _: None, None, Random(1))
         self.link._dead_after_s = 3600  # This connection sends no keep-alives.
 
-    async def connect_control(self, *_: object) -> "SlowNode":
+    async def connect_control(self, *_: object) -> SlowNode:
         self.attempts += 1
         await asyncio.sleep(self.round_trip_s)
         self.is_closed = False

@@ -71,13 +71,13 @@ class Node:
         self.read_bytes += count
         return count
 
-    def start(self) -> "Node":
+    def start(self) -> Node:
         self.partition = self.store.open(IDENTITY, CONFIG)
         self.log = self.partition.log
         elect(self.partition, self.partition.epochs.latest + 1)
         return self
 
-    def write(self, count: int) -> "Node":
+    def write(self, count: int) -> Node:
         """Write batches in groups of three: an aborted record, an ordinary one, and the marker."""
         partition, log = self.partition, self.log
         for offset in range(log.log_end_offset, log.log_end_offset + count, 3):
@@ -92,17 +92,17 @@ class Node:
             partition.advance_high_watermark()
         return self.checkpoint()
 
-    def checkpoint(self) -> "Node":
+    def checkpoint(self) -> Node:
         self.store.save_progress(self.partition)
         self.files.flush_now([f"{STEM}.log"])
         finish(self.store.save_epochs([self.partition]))
         self.store.checkpoints.save_now({IDENTITY.log_name: self.partition.confirmed}, ())
         return self
 
-    def killed(self, **options) -> "Node":
+    def killed(self, **options) -> Node:
         return Node(crash(self.disk, Way.KILLED, Random(1)), **options)
 
-    def stopped(self) -> "Node":
+    def stopped(self) -> Node:
         self.store.seal(self.partition)
         return self.checkpoint().killed(is_clean=True)
 

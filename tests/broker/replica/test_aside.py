@@ -217,7 +217,7 @@ def test_no_crash_destroys_a_record(shared: int, way: Way) -> None:
         fault = world.brokers[2].disk.fault = Fault(ANY, nth, EIO, stays=True)
         try:
             world.fetch(2)
-        except (StorageError, CorruptLog):
+        except StorageError, CorruptLog:
             world.crash(2, way)
             world.restart(2)
         if not fault.struck:

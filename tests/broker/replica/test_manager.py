@@ -81,7 +81,7 @@ class Transfer(Patient):
 
     produce: Produce | None = None
 
-    def __init__(self, setting: "Setting") -> None:
+    def __init__(self, setting: Setting) -> None:
         self._setting = setting
         setting.manager.park(self, setting.partitions[:1], 60_000)
 

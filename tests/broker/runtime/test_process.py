@@ -74,7 +74,7 @@ def test_the_objects_of_a_hundred_waiting_requests_start_no_collection():
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.version_info[:2] == (3, 14), reason="it may collect only in increments")
+@pytest.mark.skipif(not gc.get_threshold()[2], reason="this Python collects only in increments")
 def test_few_new_objects_pile_up_before_a_full_collection():
     visited = objects_at_collections("kept = [[] for _ in range(200_000)]")
     assert max(visited) <= process.MAX_SURVIVORS + 3 * process.YOUNG_OBJECTS

@@ -97,7 +97,7 @@ class SecuredNode(ServedNode):
         """Return the principal of the client's next request; None if the node closes instead."""
         try:
             await client.call(METADATA)
-        except (asyncio.IncompleteReadError, OSError):
+        except asyncio.IncompleteReadError, OSError:
             return None
         return self.handled[-1][1]
 

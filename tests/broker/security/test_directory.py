@@ -31,7 +31,7 @@ def contents(files: SecurityDirectory) -> dict[str, bytes]:
 
 
 def shake_hands(node: SecurityDirectory, authority: Path, host: str) -> None:
-    """Verify the node's certificate in both roles, as strictly as Python 3.13 does."""
+    """Verify the node's certificate in both roles, as strictly as Python does by default."""
     server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=authority)
     client = ssl.create_default_context(cafile=authority)
     for context in server, client:

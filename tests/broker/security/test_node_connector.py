@@ -67,7 +67,7 @@ class Nodes:
         config = ClientConfig(self.bootstrap, sasl_ssl(), {})
         return await broker_findings(Bootstrap(self.bootstrap, config), True)
 
-    async def __aenter__(self) -> "Nodes":
+    async def __aenter__(self) -> Nodes:
         await self.launch(1)
         return self
 

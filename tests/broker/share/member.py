@@ -129,7 +129,7 @@ class Queue:
     @staticmethod
     async def create(
         served: ServedNode, partitions: int = 1, start_offset: int = 0, **configs: str
-    ) -> "Queue":
+    ) -> Queue:
         queue = Queue(served, await served.create("jobs", partitions, **configs), partitions)
         for index in range(partitions):
             key = queue.key._replace(partition=index)

@@ -25,7 +25,7 @@ class RawProducer:
         self.producer_id, self.epoch = -1, -1
 
     @staticmethod
-    async def of(node: ServedNode, transactional_id: str = PRODUCER) -> "RawProducer":
+    async def of(node: ServedNode, transactional_id: str = PRODUCER) -> RawProducer:
         """Connect a new producer, once there is a coordinator."""
         request = FindCoordinatorRequest(coordinator_keys=[transactional_id], key_type=TRANSACTION)
         (found,) = (await node.call(request)).coordinators

@@ -97,10 +97,10 @@ class Shop:
         assert outcome.status == 0, outcome.err
         return [json.loads(line) for line in outcome.out.splitlines()]
 
-    def copy_to(self, other: "Shop", *options: str) -> Outcome:
+    def copy_to(self, other: Shop, *options: str) -> Outcome:
         return self._minikafka(*self.copy_arguments(other), *options)
 
-    def copy_arguments(self, other: "Shop") -> tuple[str, ...]:
+    def copy_arguments(self, other: Shop) -> tuple[str, ...]:
         return "topic", "copy", self.owned.jobs, "-b", self.servers, "--to", other.servers
 
     def jobs(self) -> list[tuple]:

@@ -152,7 +152,7 @@ def test_a_signal_before_the_command_runs_is_not_lost(
             result = function(*arguments, **options)
             try:
                 os.kill(os.getpid(), signal.SIGTERM)
-            except BaseException as error:  # Python 3.11 does so while it creates a class.
+            except BaseException as error:  # A library may wrap the exception like this.
                 raise RuntimeError from error
             return result
 

@@ -22,14 +22,14 @@ def create(broker: Broker, topic: str) -> None:
         admin.create_topics([NewTopic(topic, 1, 1)])
 
 
-def start(program: str, broker: Broker) -> "subprocess.Popen[str]":
+def start(program: str, broker: Broker) -> subprocess.Popen[str]:
     """Start a program in which BOOTSTRAP is the broker's address."""
     text = f"BOOTSTRAP = {broker.bootstrap_servers!r}\n{textwrap.dedent(program)}"
     command = [sys.executable, "-W", "error", "-c", text]
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 
-def finish(process: "subprocess.Popen[str]") -> tuple[str, str]:
+def finish(process: subprocess.Popen[str]) -> tuple[str, str]:
     """Wait until a program exits; return its output, and its errors without those of a slow broker.
 
     The client logs a warning when it sends a request again.

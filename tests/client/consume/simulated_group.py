@@ -40,7 +40,7 @@ class SimulatedGroup(SimulatedCluster):
         self.processed: list[tuple[tuple[str, int], int]] = []
         """Partition and offset of each record."""
 
-    def run(self, story: Callable[["SimulatedGroup"], Awaitable[None]]) -> None:
+    def run(self, story: Callable[[SimulatedGroup], Awaitable[None]]) -> None:
         async def client() -> None:
             self.machine(1).start()
             await self.until(lambda: self.machine(1).is_ready)
@@ -83,7 +83,7 @@ class SimulatedGroup(SimulatedCluster):
         await self.write()
 
     @property
-    def living(self) -> list["Member"]:
+    def living(self) -> list[Member]:
         return [each for each in self.members if not each.process.is_dead]
 
     async def check_all_processed(self) -> None:

@@ -38,7 +38,7 @@ class Story:
         self.runs: list[Run] = []
 
     @classmethod
-    async def begin(cls, group: SimulatedGroup, partitions: int = PARTITIONS) -> "Story":
+    async def begin(cls, group: SimulatedGroup, partitions: int = PARTITIONS) -> Story:
         await group.admin.create_topics([NewTopic(TOPIC, partitions, configs=COMPACTED)])
         story = cls(group, partitions)
         await story.write()

@@ -3,8 +3,6 @@
 import subprocess
 import sys
 
-import pytest
-
 from ...support.waiting import DEADLINE_S
 
 PROGRAM = """
@@ -21,9 +19,6 @@ threading.Thread(target=send).start()
 """
 
 
-@pytest.mark.skipif(
-    (3, 12) <= sys.version_info < (3, 12, 3), reason="it starts no thread after the main one"
-)
 def test_the_first_client_can_be_created_after_the_main_thread_has_ended(shared_broker):
     by_name = shared_broker.bootstrap_servers.replace("127.0.0.1", "localhost")
     command = [sys.executable, "-c", PROGRAM, by_name]

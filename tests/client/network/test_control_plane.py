@@ -39,7 +39,7 @@ async def link_to(answer: Answer) -> AsyncIterator[ControlLink]:
                     told = await told
                 if told is not None:
                     writer.write(told if isinstance(told, bytes) else encode(told, "c"))
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             pass
         finally:
             writer.transport.abort()

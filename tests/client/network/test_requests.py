@@ -95,7 +95,7 @@ class SlowNetwork:
     def now_ms(self) -> int:
         return self.time_ms
 
-    async def connection(self, node_id: int, timeout_ms: int) -> "SlowNetwork":
+    async def connection(self, node_id: int, timeout_ms: int) -> SlowNetwork:
         self.time_ms += 100
         return self
 

@@ -1,7 +1,6 @@
 """The annotations of a user's code may have names that only type checkers import."""
 
 import runpy
-import sys
 
 PROGRAM = """
 import contextlib
@@ -26,6 +25,5 @@ ShopProducer.from_config({"bootstrap.servers": "127.0.0.1:1"})
 
 
 def test_tasks_lifespans_handlers_and_clients_may_have_deferred_annotations(tmp_path):
-    future = "" if sys.version_info >= (3, 14) else "from __future__ import annotations"
-    (path := tmp_path / "packing.py").write_text(future + PROGRAM)
+    (path := tmp_path / "packing.py").write_text(PROGRAM)
     runpy.run_path(str(path))

@@ -170,7 +170,7 @@ class Calls:
         self.finished: list[tuple[Work, BaseException | None]] = []
         self.error: BaseException | None = None
 
-    def make(self) -> "Calls":
+    def make(self) -> Calls:
         self.made += 1
         return self
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Generator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from minikafka import TopicPartition, sync
 
@@ -25,7 +25,7 @@ APPEND_EVERY_S = 1.0
 WITH_NEW_GROUPS = ("confluent", "Java", "minikafka")
 """The clients that have the groups of KIP-848 and share groups."""
 
-Steps: TypeAlias = Generator[None, None, tuple[object, object]]
+type Steps = Generator[None, None, tuple[object, object]]
 
 
 def timestamp_ms(offset: int) -> int:

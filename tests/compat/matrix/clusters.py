@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from minikafka.hosting.layout import HOST
 from minikafka.testing.broker import Broker
@@ -63,7 +63,7 @@ class PeerNetwork(FaultyNetwork):
                 source = int(re.search(rb"\d+", client_id)[0])  # as in "broker-2-fetcher-0"
                 received = _Prefixed(header + client_id, reader)
                 await self._serve((source, destination), address, received, writer)
-            except (OSError, EOFError, asyncio.CancelledError):
+            except OSError, EOFError, asyncio.CancelledError:
                 writer.close()
 
         server = self._run(asyncio.start_server(serve, HOST, 0))
@@ -94,7 +94,7 @@ class Nodes(NamedTuple):
         return ",".join(each.bootstrap_servers for each in self.by_id.values())
 
 
-StartNodes: TypeAlias = Callable[[Path, PeerNetwork | None], AbstractContextManager[Nodes]]
+type StartNodes = Callable[[Path, PeerNetwork | None], AbstractContextManager[Nodes]]
 
 
 @contextmanager

@@ -16,7 +16,7 @@ async def create(admin: AdminClient) -> list[TopicInfo]:
         await admin.create_topics([NewTopic("t", 1, 1)])
     except (TopicAlreadyExists, errors.TransactionTimedOut) as error:
         print(report(error).retriable)
-    except (InvalidJob, errors.HandlerTimeout):
+    except InvalidJob, errors.HandlerTimeout:
         pass
     return list(await admin.describe_topics(["t"]))
 

@@ -42,7 +42,7 @@ def operation(number: int, right: Callable, wrong: Callable, *operands: Any) -> 
     result = right(*operands)
     try:
         is_same = result == wrong(*operands)
-    except (TypeError, ArithmeticError):
+    except TypeError, ArithmeticError:
         is_same = False
     return wrong(*operands) if not is_same and is_on(number) else result
 

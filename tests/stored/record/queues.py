@@ -48,7 +48,7 @@ class Site:
     def job_states(self) -> list[str]:
         return sorted(each["state"] for each in self.rows("queue jobs chores --task work"))
 
-    def copy(self, arguments: str, to: "Site", status: int = 0) -> None:
+    def copy(self, arguments: str, to: Site, status: int = 0) -> None:
         self.run(f"topic copy {arguments} --to {to.node.bootstrap_servers}", status)
 
     @contextmanager

@@ -11,7 +11,7 @@ does so inside. They keep the library's defaults, and raise its own exceptions.
 
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
-from typing import Any, ClassVar, NamedTuple, Self, TypeAlias
+from typing import Any, ClassVar, NamedTuple, Self
 
 from minikafka.protocol.errors import ErrorCode
 from minikafka.protocol.records import Record, RecordHeader
@@ -20,10 +20,10 @@ from ..waiting import DEADLINE_S
 
 NOW = -1
 
-Setting: TypeAlias = str | int | bool
-Offsets: TypeAlias = Mapping[int, int]
+type Setting = str | int | bool
+type Offsets = Mapping[int, int]
 """The next offset of each partition of a consumer's topic."""
-OnChange: TypeAlias = Callable[[str, list[int]], None]
+type OnChange = Callable[[str, list[int]], None]
 """Gets "assigned", "revoked" or "lost", and the partitions."""
 
 

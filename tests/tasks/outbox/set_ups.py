@@ -4,8 +4,6 @@ A case is called KIND-SERVER+DRIVER, or KIND-SERVER+DRIVER-SET_UP.
 """
 
 import os
-import sqlite3
-import sys
 import threading
 import uuid
 
@@ -60,27 +58,6 @@ OTHERS = [
 CASES = PLAIN + OTHERS if os.environ.get("MINIKAFKA_SET_UPS") == "all" else PLAIN
 """The cases of a test that names none; `make databases` sets the variable."""
 
-
-class AlwaysInTransaction(sqlite3.Connection):
-    """What `autocommit=False` does from Python 3.12 on."""
-
-    def __init__(self, *arguments, **options):
-        super().__init__(*arguments, **options)
-        self.execute("BEGIN")
-
-    def commit(self):
-        super().commit()
-        self.execute("BEGIN")
-
-    def rollback(self):
-        super().rollback()
-        self.execute("BEGIN")
-
-
-_PEP_249 = (
-    {"autocommit": False} if sys.version_info >= (3, 12) else {"factory": AlwaysInTransaction}
-)
-
 ENGINE_OPTIONS = {
     "null_pool": {"poolclass": sa.NullPool},
     "static_pool": {"poolclass": sa.StaticPool},
@@ -93,7 +70,7 @@ ENGINE_OPTIONS = {
     },
     "no_statements": {"connect_args": {"prepare_threshold": None}},
     "begin_immediate": {"connect_args": {"isolation_level": None}},
-    "autocommit_false": {"connect_args": _PEP_249},
+    "autocommit_false": {"connect_args": {"autocommit": False}},
     "serializable": {"isolation_level": "SERIALIZABLE"},
     "repeatable_read": {"execution_options": {"isolation_level": "REPEATABLE READ"}},
     "read_uncommitted": {"isolation_level": "READ UNCOMMITTED"},

@@ -107,8 +107,6 @@ def test_the_kit_raises_for_rows_in_the_outer_transaction_of_a_test(
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["elsewhere", "isolation_level", "autocommit"])
 def test_a_savepoint_gets_no_begin_in_autocommit_or_another_database(engine, outbox, kind):
-    if kind == "autocommit" and sys.version_info < (3, 12):
-        pytest.skip("sqlite3 has this option from Python 3.12 on")
     url = "sqlite://" if kind == "elsewhere" else engine.url
     options = {"isolation_level": {kind: None}, "autocommit": {kind: True}}.get(kind, {})
     with sa.create_engine(url, poolclass=sa.NullPool, connect_args=options).connect() as connection:
