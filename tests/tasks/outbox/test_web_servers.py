@@ -1,8 +1,6 @@
 """Requests enqueue through the outbox, under the servers that the manual lists."""
 
-import subprocess
 import sys
-import sysconfig
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -10,7 +8,6 @@ import pytest
 
 from ...support.programs import Programs
 from .applications import django_settings, with_cases
-from .servers import program
 
 WITH_SQLALCHEMY = """
 import sqlalchemy as sa
@@ -45,8 +42,7 @@ def note(number): ...
 enqueue = note.enqueue
 """
 WEB = """
-import site, sys, threading
-site.addsitedir("{packages}")
+import sys, threading
 {source}
 def application(environ, start_response):
     enqueue(int(environ["QUERY_STRING"]))
@@ -57,42 +53,29 @@ UWSGI = "uwsgi --master --processes 2 --module web --http-socket fd://{socket}"
 GUNICORN = "gunicorn web --workers 2 --bind fd://{socket} --no-control-socket"
 COMMANDS = {
     "uwsgi": UWSGI,
-    "uwsgi-threads": f"{UWSGI} --enable-threads",
     "gunicorn": f"{GUNICORN} --preload",
     "gunicorn-gthread": f"{GUNICORN} --preload --threads 2",
     "gunicorn-gevent": f"{GUNICORN} --worker-class gevent",
 }
 
 
-def uwsgi() -> Path:
-    """Debian's uWSGI has its own Python, which has to load the packages of this one."""
-    found = Path(program("uwsgi_python3", "Debian: uwsgi-plugin-python3"))
-    version = subprocess.check_output([found, "--python-version"], text=True)
-    if not version.startswith("{}.{}.".format(*sys.version_info)):
-        pytest.skip(f"uWSGI has Python {version}")
-    return found
-
-
 @with_cases("session-sqlite", "django-sqlite")
 @pytest.mark.parametrize("server", COMMANDS)
-@pytest.mark.long_except("uwsgi-session*")
+@pytest.mark.long_except("gunicorn-session*")
 def test_each_request_succeeds_and_its_job_is_sent_once(app, sent, server, tmp_path):
     is_django, command = app.queue.outbox is None, COMMANDS[server]
+    if server == "uwsgi" and not Path(sys.executable).with_name("uwsgi").exists():
+        pytest.skip("uWSGI is not installed; `make test-long` compiles it")
     source = (WITH_DJANGO if is_django else WITH_SQLALCHEMY).format(
         url=app.url, database=django_settings(app.url), name=app.queue.name
     )
-    web = WEB.format(packages=sysconfig.get_path("purelib"), source=source)
+    web = WEB.format(source=source)
     (tmp_path / "web.py").write_text(web)
-    if server.startswith("uwsgi"):
-        command = command.replace("uwsgi", str(uwsgi()))
-    needs_sweep = server == "uwsgi" and not is_django
     with ExitStack() as stack:
         programs = Programs(stack, tmp_path, tmp_path / "log")
         programs.start(command.format(socket=programs.socket))
         responses = [programs.client.get(f"/?{number}").raise_for_status() for number in range(10)]
         if not is_django:
-            assert {"courier" in each.text for each in responses} == {not needs_sweep}
-        if needs_sweep:
-            app.drain()
+            assert all("courier" in each.text for each in responses)
         programs.until(lambda: set(sent()) >= set(range(10)) and len(app.rows()) <= 1)
     assert [each for each in sent() if each >= 0] == [*range(10)]
