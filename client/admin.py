@@ -10,6 +10,17 @@ administration/brokers        controllers, data directories, active producers
 network/requests              retries: a request that only reads is sent until it succeeds
 """
 
+# From Python 3.15 on, these are loaded on first use (PEP 810). A short program needs few of them.
+__lazy_modules__ = [
+    "minikafka.client.administration",
+    "minikafka.client.administration.brokers",
+    "minikafka.client.administration.groups",
+    "minikafka.client.administration.share_offsets",
+    "minikafka.client.administration.transactions",
+    "minikafka.client.group.coordinator",
+    "minikafka.client.group.offsets",
+]
+
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random

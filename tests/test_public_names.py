@@ -8,6 +8,7 @@ import subprocess
 import sys
 import traceback
 import typing
+from annotationlib import Format, call_evaluate_function
 from collections.abc import Iterator
 from importlib import import_module
 from pathlib import Path
@@ -83,6 +84,9 @@ def annotations_in(owner: type, public_name: str) -> Iterator[tuple[str, object,
 def classes_in(annotation: object, module: str) -> Iterator[type]:
     """Yield the classes of minikafka in an annotation, also those in quotes."""
     annotation = getattr(annotation, "__forward_arg__", annotation)
+    if isinstance(annotation, typing.TypeAliasType):
+        module = annotation.__module__
+        annotation = call_evaluate_function(annotation.evaluate_value, Format.STRING)
     origin = typing.get_origin(annotation)
     if isinstance(annotation, str):
         parts = [resolve(name, module) for name in re.findall(r"(?<![\w.])\w[\w.]*", annotation)]

@@ -57,3 +57,12 @@ def test_a_command_imports_only_what_it_uses(name: str, unused: str) -> None:
     output = subprocess.check_output([sys.executable, "-c", program, *name.split(), "--help"])
     packages = [*unused.split(), "testing", "cli.log", "client.blocking"]
     assert not {f"minikafka.{each}" for each in packages} & set(output.decode().split())
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.version_info < (3, 15), reason="lazy imports need Python 3.15")
+def test_the_admin_client_loads_its_requests_for_groups_on_first_use() -> None:
+    program = "import sys; from minikafka import AdminClient; print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    assert "minikafka.client.admin" in loaded
+    assert not [each for each in loaded if "group" in each and each.startswith("minikafka")]
