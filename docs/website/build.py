@@ -58,7 +58,7 @@ LINK_OR_NAME: Final = re.compile(LINK.pattern + r"|`(\w[\w./-]*)(?:::([\w.]+))?`
 SOURCES: Final = (".py", ".jmx", ".toml", ".txt", ".yaml", ".yml")
 """The kinds of files whose names become links."""
 PRINTED: Final = re.compile(r"(?<=<!-- printed: the program above -->\n)```text$", re.MULTILINE)
-MERMAID: Final = Path.home() / ".cache/minikafka/mermaid-12.4.1/mermaid.min.js"
+MERMAID: Final = Path.home() / ".cache/minikafka/mermaid-13.0.0/mermaid.min.js"
 """Draws the state diagrams; `make docs` fetches it. The theme would load it from another host."""
 
 
