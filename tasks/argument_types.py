@@ -134,6 +134,10 @@ class ArgumentTypes:
         """Let another process make its own conversions."""
         return ArgumentTypes, (self._task, self._function, self._parameters)
 
+    def forget(self) -> None:
+        """Look at the annotations again at the next job."""
+        self._decisions, self.may_convert = None, True
+
     def to_json(
         self, args: Sequence[object], kwargs: Mapping[str, object], metadata: Mapping[str, object]
     ) -> tuple[Sequence[object], Mapping[str, object], Mapping[str, object], dict[str, Any] | None]:

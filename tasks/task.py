@@ -255,6 +255,8 @@ class Task[**P, R]:
         if not isinstance(cast("object", kwargs), Mapping):
             raise TypeError(f"kwargs must be a dict, not {kwargs!r:.100}")
         checked = cast("Task[..., R]", self).job(*args, **kwargs)
+        if self._types is not None:
+            self._types.forget()  # In a circular import, a module may still lack its classes.
         if checked.run_after is not None:
             raise TypeError("a schedule sets the time of its jobs: leave out run_after")
         model = copy.deepcopy(checked)  # The caller may change its arguments later.

@@ -447,6 +447,19 @@ def test_a_class_may_be_defined_after_its_task_and_its_schedule(monkeypatch):
     assert result_of(task, [Order(ID, Decimal(1))]) == [Order(ID, Decimal(1))]
 
 
+def test_a_schedule_may_be_declared_while_the_module_of_a_class_is_being_imported():
+    models = SimpleNamespace()
+
+    @Queue("typed").task
+    def ship(order: models.Order | None = None):
+        return order
+
+    ship.schedule(cron="@daily")
+    models.Order = Order
+    job = Job.create("ship", [{"id": str(ID), "total": 1}])
+    assert ship.queue.call(job) == Order(ID, Decimal(1))
+
+
 def find(connection: date, key: UUID):
     return key
 
