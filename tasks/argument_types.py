@@ -3,7 +3,7 @@
     annotation                               its argument
     none, or only JSON's own types           passes as it is, and is not validated
     has another type that pydantic knows     is converted to JSON, and back in the worker
-    is not resolvable, or unknown to it      passes as it is
+    is not resolvable, or unknown to it      passes as it is; if it was converted, the job waits
 
 The decision depends only on the annotation, so that senders and workers agree. It is made at the
 first job, because a class may be defined after its task.
@@ -113,6 +113,8 @@ class _Decisions(NamedTuple):
     conversions: dict[str, _Type]
     reasons: dict[str, str]
     """Why an annotation is of no use."""
+    unusable: set[str]
+    """Those whose annotation has failed here, although a sender may have used it."""
     missing_names: list[str]
     """The undefined names in annotations. The module may define them later."""
 
@@ -165,7 +167,10 @@ class ArgumentTypes:
 
     def from_json(self, job: Job) -> tuple[Sequence[object], Mapping[str, object]]:
         """Return the arguments for the function; raises UnknownTask if they do not fit it."""
-        if not (conversions := self._decided().conversions):
+        decisions = self._decided()
+        if decisions.unusable and job.typed:
+            self._refuse_converted(job, _member_of(job.typed, "converted", []), decisions)
+        if not (conversions := decisions.conversions):
             return job.args, job.kwargs
         args, kwargs = list(job.args), dict(job.kwargs)
         for values, place, kind in self._typed(args, kwargs, conversions):
@@ -192,6 +197,14 @@ class ArgumentTypes:
             except TypeError as error:
                 raise TypeError(f"{error}. It was not converted, because {reason}") from None
 
+    def _refuse_converted(self, job: Job, converted: list[Any], decisions: _Decisions) -> None:
+        """Raise UnknownTask if the sender has converted an argument that would stay JSON here."""
+        for place in self._parameters.places(len(job.args), job.kwargs):
+            if place.key in converted and (name := place.parameter.name) in decisions.unusable:
+                reason = decisions.reasons[name]
+                problem = f"argument {_name_of(place)} cannot be converted, because {reason}"
+                raise unfitting_arguments(self._task, ValueError(problem))
+
     def _typed(
         self, args: list[Any], kwargs: dict[str, Any], conversions: Mapping[str, _Type]
     ) -> Iterator[tuple[Any, Place, _Type]]:
@@ -207,11 +220,11 @@ class ArgumentTypes:
         known = self._decisions
         if known is None or not self._namespace.keys().isdisjoint(known.missing_names):
             known = self._decisions = self._decide()
-            self.may_convert = bool(known.conversions or known.missing_names)
+            self.may_convert = bool(known.conversions or known.unusable)
         return known
 
     def _decide(self) -> _Decisions:
-        found = _Decisions({}, {}, [])
+        found = _Decisions({}, {}, set(), [])
         self._namespace, local = namespaces_of(self._function)
         for parameter in self._parameters.all:
             name = parameter.name
@@ -225,6 +238,7 @@ class ArgumentTypes:
                     found.conversions[name] = _Type(annotation)
             except Exception as error:  # noqa: BLE001 - an annotation can be any expression
                 found.reasons[name] = f"the annotation is not usable at run time: {error}"
+                found.unusable.add(name)
                 if (
                     isinstance(error, NameError)
                     and error.name

@@ -460,6 +460,17 @@ def test_a_schedule_may_be_declared_while_the_module_of_a_class_is_being_importe
     assert ship.queue.call(job) == Order(ID, Decimal(1))
 
 
+@pytest.mark.parametrize("annotation", ["OnlyForTypeCheckers", "typing.Missing", Row])
+def test_a_converted_argument_waits_for_a_worker_that_can_use_its_annotation(annotation):
+    sender, worker = task_for(Decimal | str), task_for(annotation)
+    assert worker.queue.call(sender.job("plain")) == "plain"
+    with pytest.raises(UnknownTask, match=r"argument value cannot be converted.*not usable"):
+        worker.queue.call(sender.job(Decimal("1.50")))
+    with pytest.raises(UnknownTask, match="argument value cannot be converted"):
+        worker.queue.call(sender.job(value=Decimal("1.50")))
+    assert task_for(str).queue.call(sender.job(Decimal("1.50"))) == "1.50"
+
+
 def find(connection: date, key: UUID):
     return key
 
