@@ -832,7 +832,9 @@ async def send_records(producer: Producer, records: Iterable[Arguments], on_span
 def many_arguments(
     topic: str, values: Iterable[Any], key: Any, partition: int | None, keys: Iterable[Any] | None
 ) -> Iterable[Arguments]:
-    """Return the arguments of `send` for those of `send_many`; raises ValueError."""
+    """Return the arguments of `send` for those of `send_many`; raises ValueError or TypeError."""
+    if isinstance(values, str | bytes | Mapping):  # A serializer would accept its parts.
+        raise TypeError("send_many needs a list of values: for one string or dict, use send")
     if keys is None:
         pairs = zip(values, repeat(key))
     elif key is not None:

@@ -182,3 +182,15 @@ async def test_a_generator_needs_as_many_values_as_there_are_keys(
         with pytest.raises(ValueError, match="keys for"):
             await send_many(shared_broker, is_blocking, {}, topic, values, keys=keys)
     assert numbers_in(shared_broker, topic) == [1, 2, 1, 2, 3]
+
+
+@pytest.mark.broker_process
+@pytest.mark.parametrize("is_blocking", [False, True])
+async def test_send_many_does_not_take_a_single_value_apart(shared_broker, topic, is_blocking):
+    options = {"key_serializer": json_serializer, "value_serializer": json_serializer}
+    orders = {"alice": 1, "bob": 2}
+    for values in "12", b"12", orders:
+        with pytest.raises(TypeError, match="list of values"):
+            await send_many(shared_broker, is_blocking, options, topic, values)
+    await send_many(shared_broker, is_blocking, options, topic, orders.values(), keys=orders)
+    assert numbers_in(shared_broker, topic) == [1, 2]
