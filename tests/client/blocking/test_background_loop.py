@@ -1,9 +1,11 @@
 """Calls into the background loop from the tasks of other event loops."""
 
 import asyncio
+import threading
 
 import pytest
 
+from minikafka.client.blocking import background_loop as module
 from minikafka.client.blocking.background_loop import background_loop
 
 
@@ -45,3 +47,14 @@ def test_a_cancelled_task_cancels_its_call_which_may_outlive_the_callers_loop():
     assert asyncio.run(start()).cancelled()
     assert background.run(asyncio.wait_for(finish(), 60)).cancelled()
     assert errors == []
+
+
+def test_a_loop_whose_thread_cannot_start_is_not_used_again(monkeypatch):
+    def refuse(_):
+        raise RuntimeError("can't start new thread")
+
+    monkeypatch.setattr(module, "_loops", {})
+    monkeypatch.setattr(threading.Thread, "start", refuse)
+    for _ in range(2):
+        with pytest.raises(RuntimeError, match="new thread"):
+            background_loop()
