@@ -107,14 +107,16 @@ class KafkaBackend(BaseTaskBackend):
             known = _services[self.alias, database] = options, service
         return known[1]
 
-    def validate_task(self, task: base.Task[..., Any]) -> None:
+    def validate_task(self, task: "base.Task[..., Any]") -> None:
         """Raise Django's errors for an invalid task, or ValueError for invalid limits."""
         super().validate_task(task)  # pyright: ignore[reportUnknownMemberType]
         note_definition(task.func.__module__, self.options.get("imports", ()))
         if limits := own_limits(task):
             self.queue(task.queue_name).task(**limits)  # Without a function, this only checks.
 
-    def enqueue(self, task: base.Task[..., Any], args: Any, kwargs: Any) -> base.TaskResult[Any]:
+    def enqueue(
+        self, task: "base.Task[..., Any]", args: Any, kwargs: Any
+    ) -> "base.TaskResult[Any]":
         """Store a job in the current transaction. A cluster that is down causes no error.
 
         Raises TypeError for arguments that do not fit the function or would not arrive equal,

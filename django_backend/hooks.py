@@ -14,7 +14,7 @@ _DEFINITIONS: Final = defaultdict[tuple[str, str] | None, Definitions](Definitio
 
 
 def on_dead(
-    task: base.Task[..., Any] | None = None,
+    task: "base.Task[..., Any] | None" = None,
     *,
     queue_name: str | None = None,
     backend: str = "default",

@@ -93,7 +93,7 @@ class DjangoQueue(Queue):
             name, self.database, self._relay_sender, self.may_send
         )
 
-    def task_for(self, task: base.Task[..., Any]) -> Task[..., Any]:
+    def task_for(self, task: "base.Task[..., Any]") -> Task[..., Any]:
         """Return the task that makes the jobs for one of Django; raises ValueError."""
         path, due = task.module_path, task.run_after
         if _declared(path) is None:
@@ -104,8 +104,8 @@ class DjangoQueue(Queue):
         return Task(self, function, path, self.limits).using(run_after=due)
 
     def submit(
-        self, task: base.Task[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]
-    ) -> base.TaskResult[Any]:
+        self, task: "base.Task[..., Any]", args: Sequence[Any], kwargs: Mapping[str, Any]
+    ) -> "base.TaskResult[Any]":
         """Put a job into the outbox; raises as `minikafka.tasks.Task.job` does."""
         job = self.task_for(task).job(*args, **kwargs)
         warn_if_not_imported(task.func.__module__, self.imports)
@@ -180,7 +180,7 @@ class DjangoQueue(Queue):
         tries = tries_after(current_attempt(), _UNKNOWN_COUNT.get(), limits, decision)
         return tries.are_over(decision)
 
-    def _attempt(self, task: base.Task[..., Any], job: Job) -> None:
+    def _attempt(self, task: "base.Task[..., Any]", job: Job) -> None:
         result, began_s = self._result(task, job, current_attempt()), monotonic_s()
         signals.task_started.send_robust(type(self._backend), task_result=result)
         context = [base.TaskContext(task_result=result)] if task.takes_context else []
@@ -199,12 +199,14 @@ class DjangoQueue(Queue):
             raise
         self._finish(result, status=Status.SUCCESSFUL, _return_value=value)
 
-    def _finish(self, result: base.TaskResult[Any], **fields: object) -> None:
+    def _finish(self, result: "base.TaskResult[Any]", **fields: object) -> None:
         for name, value in {"finished_at": timezone.now(), **fields}.items():
             object.__setattr__(result, name, value)  # Django's own backends do the same.
         signals.task_finished.send_robust(type(self._backend), task_result=result)
 
-    def _result(self, task: base.Task[..., Any], job: Job, attempts: int) -> base.TaskResult[Any]:
+    def _result(
+        self, task: "base.Task[..., Any]", job: Job, attempts: int
+    ) -> "base.TaskResult[Any]":
         now = timezone.now()
         started_at = now if attempts else None
         return base.TaskResult(
@@ -257,7 +259,7 @@ def _task_error(error: BaseException) -> base.TaskError:
     return base.TaskError(exception_class_path=path, traceback=text)
 
 
-def _declared(path: str) -> base.Task[..., Any] | None:
+def _declared(path: str) -> "base.Task[..., Any] | None":
     """Return the task with this path. It may come from a record, so this imports nothing."""
     module, _, name = path.rpartition(".")
     found: Any = inspect.getattr_static(sys.modules.get(module), name, None)

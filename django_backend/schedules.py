@@ -11,7 +11,7 @@ from .framework import base
 
 
 def schedule(
-    task: base.Task[..., Any],
+    task: "base.Task[..., Any]",
     *,
     cron: str | None = None,
     every: timedelta | None = None,

@@ -33,7 +33,7 @@ def blocking[Wrapped, **P, Result](
 ) -> Callable[Concatenate[BlockingClient[Wrapped], P], Result]:
     """Convert an async method to one that blocks until the result is there."""
 
-    @functools.wraps(method)
+    @functools.wraps(method, updated=())  # Its attributes may mark it as a coroutine function.
     def run(client: BlockingClient[Wrapped], *args: P.args, **kwargs: P.kwargs) -> Result:
         return client._background.run(method(client._asyncio_client, *args, **kwargs))
 

@@ -129,7 +129,9 @@ class HeartbeatMember(Member):
         self._has_lost &= bool(self.owned)
         return self._reconcile()
 
-    def responded(self, number: int, response: Response | KafkaError, now_ms: int) -> list[Effect]:
+    def responded(
+        self, number: int, response: "Response | KafkaError", now_ms: int
+    ) -> list[Effect]:
         """Process the response to a heartbeat, or the error; ignore outdated responses."""
         if number != self._in_flight:
             return []

@@ -211,6 +211,8 @@ def kio_fields(kio):
 
 def kio_field(fields, name):
     """Return kio's field of this name; its names have no unit if the type is a duration or date."""
+    if name == "generation_id" and name not in fields:  # Kafka 4.4 has renamed that of one request.
+        name = "generation_id_or_member_epoch"
     return fields.get(name) or fields[name.removesuffix("_ms")]
 
 

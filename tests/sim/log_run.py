@@ -396,8 +396,8 @@ class LogRun:
         self._alive.store.before_truncation(self.partition, offset)
         log.truncate_to(offset)
         self.history.cut(log.log_end_offset)
-        self._elect()
         self.partition.high_watermark = min(self.partition.high_watermark, log.log_end_offset)
+        self._elect()
 
     def _retain(self) -> None:
         """Delete some of the oldest segments, like retention."""

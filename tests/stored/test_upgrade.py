@@ -13,7 +13,7 @@ from minikafka.sync import AdminClient, Consumer, Producer
 from minikafka.testing.broker import Broker, BrokerFailed
 
 from ..chaos.cluster_trial import ClusterTrial, is_in_sync
-from ..chaos.transaction_trial import MixedTrial, TransactionTrial
+from ..chaos.transaction_trial import TransactionTrial
 from ..support.agreement import Cluster
 from ..support.releases import RELEASES, environment_of
 from ..support.waiting import block_until, carry_out
@@ -36,7 +36,7 @@ def test_the_previous_release_is_raised_with_each_version():
 
 
 @pytest.mark.parametrize(
-    "load", [TransactionTrial, pytest.param(MixedTrial, marks=pytest.mark.long)]
+    "load", [TransactionTrial, pytest.param(ClusterTrial, marks=pytest.mark.long)]
 )
 def test_a_cluster_is_upgraded_and_returned_under_load_and_keeps_its_offsets(
     load, previous, tmp_path
