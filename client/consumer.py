@@ -561,7 +561,8 @@ class Consumer(Client[ConsumerSession], Generic[Key, Value]):
 
         During an exception, as in `finally`, `commit()` postpones the last records, which may have
         failed. The next call for records commits them, and so does a `close` without an exception,
-        unless the caller's task has failed or its thread has ended.
+        unless the caller's task has failed or its thread has ended. A thread of a pool does not
+        end, so let its exception reach the `with` block of the consumer.
 
         If a rebalance has only moved a partition to another member, a late commit succeeds, and can
         set the offset back. So commit records before asking for more, or in

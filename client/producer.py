@@ -283,8 +283,8 @@ class Producer(Client["Running"], Generic[Key, Value]):
 
         Raises the first error of a record whose result the program has not retrieved, except in
         transactions. `asyncio.wait` retrieves no results. In the blocking producer, any callback
-        counts as a check. While another exception is being raised or handled, except that of
-        `sys.exit(0)`, the record's error is only logged.
+        counts as a check. If another exception, except that of `sys.exit(0)`, is the reason for
+        closing, the record's error is only logged.
 
         If an `async with` block ends with such an exception, the producer gives up after 5 seconds.
         """

@@ -4,10 +4,12 @@
 
     any thread ──coroutine──> background loop ──result or exception──> the thread that waits
 
-Each class has the methods and parameters of the asyncio class with the same name, and runs that
-class in a background loop. Use `with` and `for` instead of `async with` and `async for`, and no
-`await`. There are some differences:
+Each class has the parameters and most methods of the asyncio class with the same name, and runs
+that class in a background loop. Use `with` and `for` instead of `async with` and `async for`, and
+no `await`. There are some differences:
 
+- They lack `Consumer.positions`, and attributes that repeat an option, such as `group_id`. They do
+  not work in subinterpreters.
 - `Producer.send` returns a concurrent.futures.Future, which cannot be cancelled. Errors of records
   are logged at once, even if the program checks their futures. After a timeout of `result`, the
   record may still be written. `ShareConsumer.acknowledge` returns nothing: call `commit`.
