@@ -66,7 +66,7 @@ __all__ = [
     "validate_batch",
 ]
 
-type RecordHeader = tuple[str, bytes | None]
+RecordHeader = tuple[str, bytes | None]
 
 NULL: Final = b"\x01"  # length -1: null
 PLACE_BYTES: Final = 21
