@@ -22,8 +22,8 @@ MAX_SURVIVORS = 12_000
 """Number of old objects that each full garbage collection may visit again, in about 6 ms."""
 YOUNG_OBJECTS = 3_500
 """Number of new objects that start a garbage collection. Each waiting request has dozens, so with
-Python's 700 a hundred consumers would start several collections for every record. A larger number
-makes full collections longer."""
+Python's 2,000 a hundred consumers would start a collection for every record. A larger number makes
+full collections longer."""
 OLDEST_GENERATION = 2
 
 
