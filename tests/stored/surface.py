@@ -21,6 +21,7 @@ import json
 import re
 import sys
 from collections.abc import Callable, Iterator
+from dataclasses import MISSING
 from importlib import import_module
 from importlib.machinery import PathFinder
 from pathlib import Path
@@ -214,7 +215,8 @@ def _default(value: object) -> object:
         return value
     if isinstance(value, enum.Enum):
         return _Code(f"{type(value).__name__}.{value.name}")
-    return _Code("..." if repr(value).startswith("<") else repr(value))
+    is_opaque = value is MISSING or repr(value).startswith("<")
+    return _Code("..." if is_opaque else repr(value))
 
 
 def _root_command() -> click.Group:
