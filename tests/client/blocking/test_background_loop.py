@@ -37,11 +37,12 @@ def test_a_cancelled_task_cancels_its_call_which_may_outlive_the_callers_loop():
         return task
 
     async def finish():
+        handler = background.loop.get_exception_handler()
         background.loop.set_exception_handler(lambda _, context: errors.append(context))
         call = await calls.get()
         may_end.set()
         await asyncio.wait([call])
-        background.loop.set_exception_handler(None)
+        background.loop.set_exception_handler(handler)
         return call
 
     assert asyncio.run(start()).cancelled()
