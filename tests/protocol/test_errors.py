@@ -14,8 +14,7 @@ from minikafka.protocol.errors import ErrorCode, KafkaError, error_class
 def test_the_table_has_kafkas_names_numbers_and_retriability():
     ours = [(code.name, int(code), code.retriable) for code in ErrorCode]
     kafkas = [(code.name.upper(), int(code), code.retriable) for code in KioErrorCode]
-    assert ours == kafkas[: len(ours)]  # kio may know a later version of Kafka.
-    assert ours[-1][0] == "CONTROLLER_ID_NOT_REGISTERED"  # the last code of Kafka 4.4
+    assert ours == kafkas
 
 
 def test_every_message_is_unique_and_has_no_full_stop():

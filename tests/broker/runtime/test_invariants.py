@@ -1,6 +1,5 @@
 """A broken invariant is logged once, and fails tests and simulators."""
 
-import re
 import subprocess
 import sys
 from argparse import Namespace
@@ -53,9 +52,10 @@ def test_a_violation_fails_its_seed_and_no_later_one(monkeypatch):
 def test_a_violation_fails_its_test_and_no_later_one(tmp_path: Path):
     (tmp_path / "test_it.py").write_text(BREAKS, "utf-8")
     command = [sys.executable, "-m", "pytest", "-p", "tests.support.invariants", str(tmp_path)]
+    command += ["-p", "no:warnings"]  # Their number would appear in the summary.
     done = subprocess.run(command, cwd=ROOT, capture_output=True, encoding="utf-8", check=False)
     assert "broken invariants: {'offsets rise': '3 after 4'}" in done.stdout
-    assert re.search(r"2 passed, (\d+ warnings?, )?1 error", done.stdout)
+    assert "2 passed, 1 error" in done.stdout
 
 
 @pytest.mark.slow
