@@ -430,7 +430,8 @@ from minikafka import Consumer, Inline, Threads, Worker
 def handle(record):
     if record.offset == {BAD}:
         print("hangs", flush=True)
-        time.sleep(3600)
+        while True:
+            time.sleep(0.05)  # Python misses a signal that comes just before a sleep.
 
 minikafka.client.work.waits.SHORT_WAIT_S = float(sys.argv[3])
 consumer = Consumer("in", bootstrap_servers=sys.argv[1], group_id="g", auto_offset_reset="earliest")

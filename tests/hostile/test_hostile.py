@@ -187,7 +187,9 @@ def _measure(siege: Siege, kind: str, seconds: float) -> Iterator[Row]:
 @pytest.mark.parametrize("kept", ["bytes(20 << 20)", "[[each] for each in range(250_000)]"])
 def test_a_leak_of_one_large_object_or_of_many_small_ones_is_measured(tmp_path, kept):
     objects = LiveObjects(tmp_path)
-    program = f"import time; kept = {kept}; print(flush=True); time.sleep({DEADLINE_S})"
+    # If the signal arrives just before a sleep begins, Python runs its handler only afterwards.
+    sleep = f"for _ in range({DEADLINE_S * 100}): time.sleep(0.01)"
+    program = f"import time; kept = {kept}; print(flush=True)\n{sleep}"
     command, variables = [sys.executable, "-c", program], os.environ | objects.environment
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=variables) as process:
         process.stdout.readline()

@@ -20,7 +20,8 @@ SLOW_IMPORT = """
 import subprocess, time
 subprocess.run("true &", shell=True)
 print("ready", flush=True)
-time.sleep(3600)
+while True:
+    time.sleep(0.05)  # Python misses a signal that comes just before a sleep.
 """
 SLOW_START = """
 import asyncio
