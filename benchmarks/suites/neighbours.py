@@ -71,8 +71,14 @@ def _beside(cluster: Cluster, job: Callable[..., None], *arguments: object) -> F
         quiet = QuietProducer(producer, topic)
         with child(Python(), job, settings, *arguments) as busy:
             busy.receive()
-            p99_ms = percentiles(quiet.measure(busy.pipe.poll), "ms")["p99, ms"]
-            return {"records/s": busy.receive(), "quiet topic, p99, ms": p99_ms}
+            with cluster.meter() as meter:
+                delays_ms = quiet.measure(busy.pipe.poll)
+            rate = busy.receive()
+            return {
+                "records/s": rate,
+                "broker CPU, µs per record": meter.cpu_us(rate * meter.seconds),
+                "quiet topic, p99, ms": percentiles(delays_ms, "ms")["p99, ms"],
+            }
 
 
 def _bulk_load(configs: Mapping[str, str], cluster: Cluster, effort: Effort) -> Rounds:
