@@ -481,7 +481,8 @@ class PartitionReader:
             check_aborted(partition.log)
         if self._reads_committed and len(aborted) > self._left_aborted > 0:
             stop = min(up_to, aborted.end_after(offset, self._left_aborted) or up_to)
-        records = partition.read(offset, max_bytes, at_least_one, stop, verify)
+        reads = self._context.replicas.shared_reads
+        records = reads.read(partition.log, offset, max_bytes, stop, at_least_one, verify)
         if records is None:
             size_bytes, end_offset = 0, up_to if at_least_one else offset
         else:

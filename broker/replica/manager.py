@@ -38,6 +38,7 @@ from .in_sync import IsrProposal
 from .lease.state import Lease
 from .partition import AppendResult, Partition
 from .purgatory import Purgatory, Wait, finish
+from .shared_reads import SharedReads
 
 if TYPE_CHECKING:
     from ..log.unloaded import UnloadedLog
@@ -152,6 +153,7 @@ class ReplicaManager:
         self._loop = loop
         self._clock = clock or WallClock()
         self._purgatory = Purgatory()
+        self.shared_reads = SharedReads()
         self._timer: asyncio.TimerHandle | None = None
         self._timer_ms = 0
         """The time at which `_timer` runs; the handles of uvloop do not always know it."""
@@ -353,14 +355,15 @@ class ReplicaManager:
         """
         time_slice: TimeSlice | None = None
         later: list[Hashable] = []
-        for key in keys:
-            if isinstance(key, FetchSession):
-                if time_slice is None:
-                    time_slice = TimeSlice(self._clock, MAX_AT_ONCE_S)
-                elif time_slice.is_over:
-                    later.append(key)
-                    continue
-            self._purgatory.notify(key)
+        with self.shared_reads:
+            for key in keys:
+                if isinstance(key, FetchSession):
+                    if time_slice is None:
+                        time_slice = TimeSlice(self._clock, MAX_AT_ONCE_S)
+                    elif time_slice.is_over:
+                        later.append(key)
+                        continue
+                self._purgatory.notify(key)
         if later:
             self._loop.call_soon(self._notify, later)
 

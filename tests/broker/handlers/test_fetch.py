@@ -1,10 +1,12 @@
 """Fetch: whole batches, size limits, long polling, and the errors of a partition."""
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from minikafka.broker.config.broker import BrokerConfig
+from minikafka.broker.log import segment
 from minikafka.protocol.api.delete_topics import DeleteTopicsRequest
 from minikafka.protocol.api.fetch import (
     FetchRequest,
@@ -145,6 +147,34 @@ async def test_a_waiting_fetch_wakes_on_an_append(node: ServedNode) -> None:
     answer = (await client.receive(FetchRequest, 12)).responses[0].partitions[0]
     assert [each.value for each in records_of(answer)] == [b"news"]
     assert answer.high_watermark == 1
+
+
+async def woken_together(node, count):
+    """Return the answers of so many consumers that have waited for one batch."""
+    await node.create("orders")
+    request = fetch_request("orders", 0, max_wait_ms=LONG_WAIT_MS)
+    clients = [await parked(node, request) for _ in range(count)]
+    await node.produce("orders", batch_of(b"news"))
+    return [(await each.receive(FetchRequest, 12)).responses[0].partitions[0] for each in clients]
+
+
+async def test_consumers_that_wake_together_verify_a_batch_once(node, monkeypatch):
+    monkeypatch.setattr("minikafka.broker.replica.manager.MAX_AT_ONCE_S", 3600)
+    monkeypatch.setattr(segment, "count_unbroken", verify := Mock(wraps=segment.count_unbroken))
+    answers = await woken_together(node, 3)
+    assert [[record.value for record in records_of(each)] for each in answers] == [[b"news"]] * 3
+    file = node.partition("orders").log.segments[-1].file
+    assert [call.args[0] for call in verify.mock_calls].count(file) == 1
+
+
+async def test_a_later_fetch_finds_damage_in_a_batch_that_was_shared(node):
+    await woken_together(node, 2)
+    with open(node.partition("orders").log.segments[-1].path("log"), "r+b") as file:
+        file.seek(-2, 2)
+        file.write(b"!")
+    answer = await node.fetch("orders", 0)
+    assert answer.error_code != ErrorCode.NONE
+    assert not answer.records
 
 
 async def test_a_waiting_fetch_waits_until_min_bytes_are_available(node: ServedNode) -> None:
