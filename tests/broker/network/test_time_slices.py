@@ -465,8 +465,10 @@ async def test_the_next_request_of_its_session_finishes_a_paused_fetch(node, wor
 
 async def test_many_waiting_consumers_are_woken_in_several_iterations(node, work):
     consumers = await connect(node, 5)
-    for consumer in consumers:
-        send(consumer, wide_fetch([0]))
+    for number, consumer in enumerate(consumers):
+        request = wide_fetch([0])
+        request.topics[0].partitions[0].partition_max_bytes -= number  # Equal reads are shared.
+        send(consumer, request)
     await until(lambda: len(parts_of(node.node).replicas._purgatory) == len(consumers))
     work.read_s = MAX_AT_ONCE_S * 0.6
     await node.call(single(), VERSION)
