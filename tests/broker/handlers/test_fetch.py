@@ -188,6 +188,20 @@ async def test_a_waiting_fetch_waits_until_min_bytes_are_available(node: ServedN
     assert len(answer.records) == 2 * BATCH_BYTES
 
 
+async def test_a_fetch_that_waits_for_min_bytes_verifies_only_what_it_sends(node, monkeypatch):
+    await node.create("orders")
+    request = fetch_request("orders", 0, max_wait_ms=LONG_WAIT_MS, min_bytes=BATCH_BYTES * 3)
+    client = await parked(node, request)
+    monkeypatch.setattr(segment, "count_unbroken", verify := Mock(wraps=segment.count_unbroken))
+    for _ in range(3):
+        await node.produce("orders", batch_of())
+    await client.receive(FetchRequest, 12)
+    file = node.partition("orders").log.segments[-1].file
+    assert [call.args[:3] for call in verify.mock_calls if call.args[0] is file] == [
+        (file, 0, BATCH_BYTES * 3)
+    ]
+
+
 async def test_a_repeated_partition_is_answered_once(node: ServedNode) -> None:
     await node.create("orders")
     request = fetch_request("orders", 0, max_wait_ms=LONG_WAIT_MS)
