@@ -1,6 +1,7 @@
 """Calls into the background loop from the tasks of other event loops."""
 
 import asyncio
+import os
 import threading
 
 import pytest
@@ -54,8 +55,10 @@ def test_a_loop_whose_thread_cannot_start_is_not_used_again(monkeypatch):
     def refuse(_):
         raise RuntimeError("can't start new thread")
 
-    monkeypatch.setattr(module, "_loops", {})
+    of_parent = {os.getppid(): object()}
+    monkeypatch.setattr(module, "_loops", dict(of_parent))
     monkeypatch.setattr(threading.Thread, "start", refuse)
     for _ in range(2):
         with pytest.raises(RuntimeError, match="new thread"):
             background_loop()
+    assert module._loops == of_parent

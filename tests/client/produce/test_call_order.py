@@ -4,6 +4,7 @@ import asyncio
 import random
 import uuid
 from collections import deque
+from types import MappingProxyType
 
 import pytest
 
@@ -189,8 +190,10 @@ async def test_a_generator_needs_as_many_values_as_there_are_keys(
 async def test_send_many_does_not_take_a_single_value_apart(shared_broker, topic, is_blocking):
     options = {"key_serializer": json_serializer, "value_serializer": json_serializer}
     orders = {"alice": 1, "bob": 2}
-    for values in "12", b"12", orders:
+    for values in "12", b"12", orders, MappingProxyType(orders):
         with pytest.raises(TypeError, match="list of values"):
             await send_many(shared_broker, is_blocking, options, topic, values)
+    with pytest.raises(TypeError, match="list of values"):
+        await send_many(shared_broker, is_blocking, options, topic, orders, keys=orders)
     await send_many(shared_broker, is_blocking, options, topic, orders.values(), keys=orders)
     assert numbers_in(shared_broker, topic) == [1, 2]
