@@ -471,6 +471,45 @@ def test_a_converted_argument_waits_for_a_worker_that_can_use_its_annotation(ann
     assert task_for(str).queue.call(sender.job(Decimal("1.50"))) == "1.50"
 
 
+def test_an_unusable_annotation_holds_up_only_the_jobs_that_need_it():
+    def task_with(annotation):
+        def pay(tip, day: date):
+            return tip, day
+
+        pay.__annotations__ |= {"tip": annotation}
+        return Queue("typed").task(pay)
+
+    sender, worker = task_with(Decimal | str), task_with("OnlyForTypeCheckers")
+    day = date(2030, 1, 2)
+    assert worker.queue.call(sender.job("none", day)) == ("none", day)
+    with pytest.raises(UnknownTask, match="argument tip cannot be converted"):
+        worker.queue.call(sender.job(Decimal("1.50"), day))
+
+
+def test_a_plain_annotation_accepts_a_converted_argument_beside_an_unusable_one():
+    def task_with(annotation):
+        def pay(total, customer=None):
+            return total
+
+        pay.__annotations__ = {"total": annotation, "customer": "OnlyForTypeCheckers"}
+        return Queue("typed").task(pay)
+
+    assert task_with(str).queue.call(task_with(Decimal).job(Decimal("1.50"))) == "1.50"
+
+
+def test_a_schedule_does_not_settle_that_a_task_needs_no_conversion(monkeypatch):
+    monkeypatch.setitem(globals(), "Placeholder", dict)
+
+    def ship(order=None):
+        return order
+
+    ship.__annotations__["order"] = "Placeholder | None"
+    ship = Queue("typed").task(ship)
+    ship.schedule(cron="@daily")
+    monkeypatch.setitem(globals(), "Placeholder", Order)
+    assert result_of(ship, Order(ID, Decimal(1))) == Order(ID, Decimal(1))
+
+
 def find(connection: date, key: UUID):
     return key
 
