@@ -13,6 +13,7 @@ duplicates.
 """
 
 import os
+import shutil
 import signal
 import subprocess
 import time
@@ -26,7 +27,7 @@ import click
 from ...broker.config.addresses import LAST_PORT
 from ...broker.config.broker import MAX_INT32
 from ...hosting.shell_command import shell_command
-from ...hosting.system.processes import find_program, running_command, shell_status
+from ...hosting.system.processes import running_command, shell_status
 from ...hosting.system.signals import (
     END_SIGNALS,
     KEYBOARD_SIGNALS,
@@ -217,7 +218,7 @@ def check_variables(names: Sequence[str]) -> None:
 
 def check_command(name: str) -> None:
     """Raise CannotRun unless this program exists and is executable."""
-    if find_program(name) is not None:
+    if shutil.which(name) is not None:
         return
     if not (os.path.dirname(name) and Path(name).is_file()):
         raise CannotRun(f"command not found: {name}")

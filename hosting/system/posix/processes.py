@@ -45,13 +45,6 @@ def open_shared_socket(text: str) -> socket.socket:
     return socket.socket(fileno=int(text))
 
 
-def find_program(name: str) -> str | None:
-    """Return the path of the program that a shell starts for this name, or None."""
-    import shutil  # Imported on use, for a fast start.
-
-    return shutil.which(name)
-
-
 @contextlib.contextmanager
 def running_command(
     command: Sequence[str], environment: Mapping[str, str]

@@ -170,28 +170,13 @@ class _Command(subprocess.Popen[bytes]):
         _terminate(self, 128 + sig)
 
 
-def find_program(name: str) -> str | None:
-    """Prefer `gradlew.bat` or `npm.cmd` to the shell script without an ending that is beside it.
-
-    `shutil.which` returns that script in Python 3.11 if the name has a directory (cpython#82075),
-    and in 3.12.0 for any name.
-    """
-    endings = (os.environ.get("PATHEXT") or ".COM;.EXE;.BAT;.CMD").split(os.pathsep)
-    found = shutil.which(name)
-    if found is not None and os.path.splitext(found)[1]:
-        return found
-    directories = [""] if os.path.dirname(name) else [os.curdir, *os.get_exec_path()]
-    paths = (os.path.join(each, name + end) for each in directories for end in endings if end)
-    return next(filter(os.path.isfile, paths), found)
-
-
 @contextlib.contextmanager
 def running_command(
     command: Sequence[str], environment: Mapping[str, str]
 ) -> Generator[subprocess.Popen[bytes]]:
     """Start a user's command, which ends if this process is killed within the block."""
     # `Popen` would not find npm.cmd, and would prefer the Python outside a virtual environment.
-    program = os.path.abspath(find_program(command[0]) or command[0])
+    program = os.path.abspath(shutil.which(command[0]) or command[0])
     process = _Command([program, *command[1:]], env=environment)
     job = _Job(_handle_of(process))
     yield process

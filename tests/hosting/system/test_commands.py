@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -116,14 +115,11 @@ def test_a_worker_finishes_its_job_after_ctrl_c(option):
 
 @on_windows
 @pytest.mark.parametrize(("name", "file"), [("./gradlew", "gradlew.bat"), ("npm", "bin/npm.cmd")])
-@pytest.mark.parametrize("is_old_python", [False, True])
-def test_a_batch_file_wins_over_the_shell_script_beside_it(name, file, is_old_python, monkeypatch):
+def test_a_batch_file_wins_over_the_shell_script_beside_it(name, file, monkeypatch):
     os.mkdir("bin")
     monkeypatch.setenv("PATH", os.path.abspath("bin"), prepend=os.pathsep)
     Path(file).write_text("@exit 7")
-    (script := Path(file).with_suffix("")).write_text("#!/bin/sh")
-    if is_old_python:
-        monkeypatch.setattr(shutil, "which", lambda _: str(script))
+    Path(file).with_suffix("").write_text("#!/bin/sh")
     with running_command([name], os.environ) as process:
         assert process.wait(DEADLINE_S) == 7
 
