@@ -92,6 +92,23 @@ def test_produce_ends_at_ctrl_c_and_consume_with_its_reader():
         assert producer.finish() == 130, producer.output
 
 
+@pytest.mark.posix
+@pytest.mark.parametrize("closing", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])
+def test_a_closed_stream_is_like_the_null_device(closing, tmp_path):
+    def without_streams(*arguments):
+        command = ["sh", "-c", f'exec "$@" {closing}', "sh", *MINIKAFKA, *arguments]
+        return subprocess.run(command, input=b"a\n", capture_output=True, timeout=DEADLINE_S)
+
+    topic = tmp_path.name
+    assert without_streams("topic", "create", topic).returncode == 0
+    assert without_streams("produce", topic).returncode == 0
+    read = without_streams("consume", topic, "--exit-at-end")
+    assert (read.returncode, read.stdout) == (0, b"a\n" if closing == "2>&-" else b"")
+    stored = minikafka("consume", topic, "--exit-at-end").stdout
+    assert stored == (b"" if "<" in closing else b"a\n")
+    assert without_streams("run", "--", "sh", "-c", "true <&0 && echo && echo >&2").returncode == 0
+
+
 def test_a_write_to_a_closed_pipe_is_no_error():
     with Console([*MINIKAFKA, "api"]) as command:
         assert command.stdout is not None
