@@ -532,7 +532,7 @@ def test_steps_never_change_and_agree_with_the_logs_and_a_real_read(live, seed):
             assert f"{len(lost)} of {total} acknowledged" in ledger, episode.__name__
         else:
             assert re.search(
-                f"All {total} are still|is still there|{total} records checked", ledger
+                f"All {total} are still|is still there|{total} records? checked", ledger
             )
         assert ("deleted" in ledger) >= bool(missing - lost)
         if random.random() < 0.5:
