@@ -4,7 +4,7 @@ With Kafka's responses, they would skip records, read nothing, or crash.
 """
 
 import asyncio
-from contextlib import closing
+from contextlib import closing, contextmanager
 
 import aiokafka
 import confluent_kafka
@@ -64,20 +64,27 @@ def assign_one_by_one(broker: Broker, consumer) -> None:
         consumer.incremental_assign([TopicPartition("orders", 1)])
 
 
+@contextmanager
+def asking_a_former_coordinator(broker: Broker):
+    """Let the broker resign until it has refused the block's request for offsets."""
+    # If the client learned first that the group has no coordinator, it would not send that request.
+    with broker.faults.delay("FindCoordinator", 600_000), broker.faults.lose_coordinator():
+        yield
+        block_until(lambda: "does not coordinate" in broker.log)
+
+
 @pytest.mark.parametrize("isolation_level", ["read_committed", "read_uncommitted"])
 def test_librdkafka_asks_the_next_coordinator(broker, isolation_level):
     with new_consumer(broker, isolation_level) as consumer:
-        with broker.faults.lose_coordinator():
+        with asking_a_former_coordinator(broker):
             consumer.assign([TopicPartition("orders", 0)])
-            block_until(lambda: "does not coordinate" in broker.log)
         assert first_offsets(consumer, 1) == [COMMITTED]
 
 
 def test_librdkafka_asks_the_next_coordinator_although_its_assignment_has_changed(broker):
     with new_consumer(broker) as consumer:
-        with broker.faults.lose_coordinator():
+        with asking_a_former_coordinator(broker):
             assign_one_by_one(broker, consumer)
-            block_until(lambda: "does not coordinate" in broker.log)
         assert first_offsets(consumer, 2) == [COMMITTED] * 2
 
 
