@@ -169,6 +169,10 @@ def test_partitions_without_a_commit_are_shown_beside_the_lag(desk):
     for view in "groups", f"topics/{desk.name}/groups":
         desk.ui.go(page, view)
         row = page.locator(".names tr", has=page.get_by_role("link", name=desk.name, exact=True))
+        search = page.get_by_role("searchbox")  # Only a list with many groups has one.
+        expect(row.or_(search).first).to_be_visible()
+        if search.is_visible():
+            search.fill(desk.name)
         expect(row).to_contain_text("12 records without a commit")
 
 
