@@ -52,11 +52,10 @@ class Ui(NamedTuple):
 
 def double_click(page: Page, button: Locator, between: Callable[[], object] = lambda: None) -> None:
     """Click twice at one place; `between` waits for what the first click brings there."""
-    button.hover()
-    for count, wait in (1, between), (2, lambda: None):
-        page.mouse.down(click_count=count)
-        page.mouse.up(click_count=count)
-        wait()
+    button.click()  # Unlike a click of the mouse, this follows a button that a new warning moves.
+    between()
+    page.mouse.down(click_count=2)
+    page.mouse.up(click_count=2)
 
 
 @contextmanager
