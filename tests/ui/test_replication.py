@@ -531,9 +531,8 @@ def test_steps_never_change_and_agree_with_the_logs_and_a_real_read(live, seed):
         if lost:
             assert f"{len(lost)} of {total} acknowledged" in ledger, episode.__name__
         else:
-            assert re.search(
-                f"All {total} are still|is still there|{total} records? checked", ledger
-            )
+            records = "1 record" if total == 1 else f"{total} records"
+            assert re.search(f"All {total} are still|is still there|{records} checked", ledger)
         assert ("deleted" in ledger) >= bool(missing - lost)
         if random.random() < 0.5:
             replay(live)
