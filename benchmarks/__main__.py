@@ -6,7 +6,7 @@ import signal
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import closing
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -137,7 +137,9 @@ def _measure(suites: Sequence[Suite], effort: Effort, json_file: Path | None, wr
                 json_file.write_text(json.dumps([*map(asdict, tables)], indent=1) + "\n")
             if is_busy := table.foreign_cores > machine.BUSY_CORES:
                 runner.say(f"{table.suite}: others used {table.foreign_cores:.0%} of a core")
-            if table.failures or (writes and is_busy):
+            # A baseline may be older than a row's feature, and the page does not show it.
+            failed = _without_baseline(table.failures) if writes else table.failures
+            if failed or (writes and is_busy):
                 invalid.append(table.suite)
             elif writes:
                 _write(table)
@@ -148,8 +150,12 @@ def _measure(suites: Sequence[Suite], effort: Effort, json_file: Path | None, wr
 
 def _write(table: Table) -> None:
     """Replace a table of the page, which shows no baseline."""
-    shown = replace(table, targets=[t for t in table.targets if not t.startswith(BASELINE)])
+    shown = replace(table, targets=_without_baseline(table.targets))
     PAGE.write_text(shown.written_into(PAGE.read_text("utf-8")), "utf-8")
+
+
+def _without_baseline(targets: Iterable[str]) -> list[str]:
+    return [target for target in targets if not target.startswith(BASELINE)]
 
 
 if __name__ == "__main__":

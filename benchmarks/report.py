@@ -25,7 +25,8 @@ class Table:
     """See `Suite.compared_with`."""
     cases: dict[str, dict[str, Values]] = field(default_factory=dict[str, dict[str, Values]])
     """By case and figure, in the order of their first values."""
-    failures: list[str] = field(default_factory=list[str])
+    failures: dict[str, list[str]] = field(default_factory=dict[str, list[str]])
+    """What went wrong, by target."""
     foreign_cores: float = 0.0
     """The CPU time of other programs during the suite, as a share of one core."""
 

@@ -87,7 +87,7 @@ def _start_targets(suite: Suite, effort: Effort, clusters: list[Cluster], table:
             _discard(cluster, clusters)
     versions: list[str | None] = []
     for target in suite.targets:
-        with _noting_failure(table, target.name):
+        with _noting_failure(table, target.name, "start"):
             if (version := target.version()) is None:
                 raise FileNotFoundError("it is not installed; see benchmarks/README.md")
             if all(cluster.target != target for cluster in clusters):
@@ -144,19 +144,19 @@ def _take_turns(case: Case, effort: Effort, clusters: Sequence[Cluster], table: 
     try:
         if effort.warms_up and case.warm_up_s is not None:
             for cluster, rounds in running.items():
-                with _noting_failure(table, f"{case.name}: {cluster.target.name}"):
+                with _noting_failure(table, cluster.target.name, case.name):
                     next(rounds)
                     if cluster.target.is_jvm:
                         _repeat_until_compiled(
                             rounds, cluster.pids, case.warm_up_s, case.max_warm_up_s
                         )
         for cluster in turns(clusters, effort.rounds):
-            with _noting_failure(table, f"{case.name}: {cluster.target.name}"):
+            with _noting_failure(table, cluster.target.name, case.name):
                 # A generator that has failed yields nothing more.
                 table.add(case.name, cluster.target.name, next(running[cluster], {}))
     finally:
         for cluster, rounds in running.items():
-            with _noting_failure(table, f"{case.name}: {cluster.target.name}"):
+            with _noting_failure(table, cluster.target.name, case.name):
                 rounds.close()
 
 
@@ -182,9 +182,10 @@ def _discard(cluster: Cluster, clusters: list[Cluster]) -> None:
 
 
 @contextmanager
-def _noting_failure(table: Table, what: str) -> Generator[None]:
+def _noting_failure(table: Table, target: str, step: str) -> Generator[None]:
     try:
         yield
     except Exception as error:  # noqa: BLE001  (each client has its own; none may end a long run)
-        table.failures.append(f"{what}: {type(error).__name__}: {error}")
-        say(f"{table.suite}: FAILED: {table.failures[-1]}")
+        failure = f"{step}: {type(error).__name__}: {error}"
+        table.failures.setdefault(target, []).append(failure)
+        say(f"{table.suite}: FAILED on {target}: {failure}")

@@ -77,10 +77,10 @@ def test_a_failure_and_a_missing_target_are_noted_and_the_others_are_measured():
     missing = replace(A, name="missing", version=lambda: None)
     (table,) = runner.run([Suite("suite", [A, B, missing], [Case("case", measure)])], COLD)
     assert table.cases == {"case": {"ms": {"A": [1, 1, 1]}}}
-    assert [each.split(": ")[:2] for each in table.failures] == [
-        ["missing", "FileNotFoundError"],
-        ["case", "B"],
-    ]
+    assert table.failures == {
+        "missing": ["start: FileNotFoundError: it is not installed; see benchmarks/README.md"],
+        "B": ["case: TimeoutError: "],
+    }
 
 
 @pytest.mark.parametrize(
@@ -185,6 +185,29 @@ def test_the_page_gets_no_column_for_a_baseline(tmp_path, monkeypatch):
     command.PAGE.write_text(EMPTY_PAGE)
     command._write(Table("suite", ["A", "baseline", "B", "baseline.sync"]))
     assert "| | | A | B | ÷ B |\n" in command.PAGE.read_text("utf-8")
+
+
+@pytest.mark.parametrize(
+    ("failing", "writes", "status"),
+    [("baseline", True, 0), ("baseline.sync", True, 0), ("B", True, 1), ("baseline", False, 1)],
+)
+def test_a_row_that_a_baseline_cannot_run_does_not_hold_back_the_table(
+    tmp_path, monkeypatch, failing, writes, status
+):
+    def measure(cluster, effort):
+        if cluster.target.name == failing:
+            raise AttributeError("this release has no such method")
+        while True:
+            yield {"rate": 7}
+
+    monkeypatch.setattr(command, "PAGE", tmp_path / "page.md")
+    monkeypatch.setattr(command.machine, "BUSY_CORES", float("inf"))  # Other tests are running.
+    command.PAGE.write_text(EMPTY_PAGE)
+    targets = [A, Target("baseline", None), B, Target("baseline.sync", None)]
+    suite = Suite("suite", targets, [Case("new method", measure)])
+    assert command._measure([suite], COLD, None, writes) == status
+    is_written = "| new method | rate | 7 | 7 | 1.00 |" in command.PAGE.read_text("utf-8")
+    assert is_written == (status == 0)
 
 
 def test_a_suite_without_a_table_runs_only_without_write(listed, capsys):
