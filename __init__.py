@@ -86,22 +86,7 @@ if TYPE_CHECKING:
         AcquireMode,
         ShareConsumer,
     )
-    from .client.work.clock import Clock
-    from .client.work.dead_letters.letter import DeadLetter
-    from .client.work.dead_letters.topic import DeadLetterTopic, ResendResult
-    from .client.work.dispatcher import Until
-    from .client.work.handler import Handler, Pause, Reject, Retry, current_attempt
-    from .client.work.runners import (
-        Concurrency,
-        Inline,
-        Pool,
-        Processes,
-        Tasks,
-        ThreadPerRecord,
-        Threads,
-    )
-    from .client.work.statistics import WorkStatistics
-    from .client.worker import Worker
+    from .hosting.clock import Clock
     from .hosting.durations import Durations
     from .protocol.acls import (
         Acl,
@@ -132,8 +117,23 @@ if TYPE_CHECKING:
     from .protocol.records import RecordHeader
     from .protocol.topic_partition import TopicPartition
     from .transport.connector import Connector
+    from .worker.dead_letters.letter import DeadLetter
+    from .worker.dead_letters.topic import DeadLetterTopic, ResendResult
+    from .worker.dispatcher import Until
+    from .worker.handler import Handler, Pause, Reject, Retry, current_attempt
+    from .worker.runners import (
+        Concurrency,
+        Inline,
+        Pool,
+        Processes,
+        Tasks,
+        ThreadPerRecord,
+        Threads,
+    )
+    from .worker.statistics import WorkStatistics
+    from .worker.worker import Worker
 
-__version__ = "0.13.0"
+__version__ = "0.14.0"
 
 __all__ = [
     "AcknowledgeType",
@@ -297,14 +297,14 @@ _NAMES = {
     "client.producer": "Acks CompressionName Headers Producer Serializer",
     "client.record": "ConsumerRecord OffsetAndMetadata ProducerRecord RecordMetadata ShareRecord",
     "client.share_consumer": "AcknowledgeType AcknowledgementMode AcquireMode ShareConsumer",
-    "client.work.clock": "Clock",
-    "client.work.dead_letters.letter": "DeadLetter",
-    "client.work.dead_letters.topic": "DeadLetterTopic ResendResult",
-    "client.work.dispatcher": "Until",
-    "client.work.handler": "Handler Pause Reject Retry current_attempt",
-    "client.work.runners": "Concurrency Inline Pool Processes Tasks ThreadPerRecord Threads",
-    "client.work.statistics": "WorkStatistics",
-    "client.worker": "Worker",
+    "hosting.clock": "Clock",
+    "worker.dead_letters.letter": "DeadLetter",
+    "worker.dead_letters.topic": "DeadLetterTopic ResendResult",
+    "worker.dispatcher": "Until",
+    "worker.handler": "Handler Pause Reject Retry current_attempt",
+    "worker.runners": "Concurrency Inline Pool Processes Tasks ThreadPerRecord Threads",
+    "worker.statistics": "WorkStatistics",
+    "worker.worker": "Worker",
     "hosting.durations": "Durations",
     "protocol.acls": "Acl AclFilter AclOperation AclPermission PatternType ResourceType",
     "protocol.api.elect_leaders": "ElectionType",

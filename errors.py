@@ -22,18 +22,6 @@ if TYPE_CHECKING:
         ProducerFenced,
         TransactionTimedOut,
     )
-    from .client.work.handler import (
-        CannotStartHandler,
-        HandlerCancelled,
-        HandlerDied,
-        HandlerFailed,
-        HandlerTimeout,
-        Pause,
-        Postpone,
-        Reject,
-        Retry,
-        TooManyDeliveries,
-    )
     from .hosting.system.threads import ThreadsCannotRun
     from .tasks.calling import UnknownTask
     from .tasks.job import InvalidJob
@@ -56,6 +44,18 @@ if TYPE_CHECKING:
         WrongCredentials,
         WrongHostName,
         WrongSecurityProtocol,
+    )
+    from .worker.handler import (
+        CannotStartHandler,
+        HandlerCancelled,
+        HandlerDied,
+        HandlerFailed,
+        HandlerTimeout,
+        Pause,
+        Postpone,
+        Reject,
+        Retry,
+        TooManyDeliveries,
     )
 
     # `error_class` creates these at run time. A test compares the list with `ErrorCode`.
@@ -247,7 +247,7 @@ _NAMES = {
         ClientNotRunning DeserializationError LogTruncation NoOffset OpenTransaction ProducerFenced
         TransactionTimedOut
     """,
-    "client.work.handler": """
+    "worker.handler": """
         CannotStartHandler HandlerCancelled HandlerDied HandlerFailed HandlerTimeout Pause Postpone
         Reject Retry TooManyDeliveries
     """,

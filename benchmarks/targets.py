@@ -80,7 +80,7 @@ class Target:
     """A column of a table: a broker, or a client library with a broker of its own."""
 
     name: str
-    command: "Callable[[Target, Setup, Node, Sequence[Node]], list[str]] | None"
+    command: Callable[[Target, Setup, Node, Sequence[Node]], list[str]] | None
     """Prepares a node's directory and returns its command; None if the cases start everything."""
     version: Callable[[], str | None] = lambda: ""
     """Returns the program and its version; None if it is not installed."""

@@ -27,7 +27,7 @@ class ClientConfig:
     """The content of a file; `servers` is empty if it names no cluster."""
 
     servers: str
-    connector: "Connector"
+    connector: Connector
     properties: Mapping[str, str] = field(repr=False)
     is_from_variable: bool = False
     path: str = ""

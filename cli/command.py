@@ -18,7 +18,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal, TypedDict
 
 import click
 from click.core import ParameterSource
@@ -64,9 +64,6 @@ REMEDIES: Final = {
     ErrorCode.TRANSACTIONAL_ID_NOT_FOUND: "; `minikafka transaction list` shows the existing ones",
 }
 """For some errors of the cluster, the advice that the command adds to the message."""
-
-
-Command = TypeVar("Command", bound=Callable[..., Any])
 
 
 class _ClientOptions(TypedDict):
@@ -298,7 +295,7 @@ def acks_option[Command: Callable[..., Any]](command: Command) -> Command:
     )(command)
 
 
-def _parse_acks(context: click.Context, parameter: click.Parameter, value: str) -> "Acks":
+def _parse_acks(context: click.Context, parameter: click.Parameter, value: str) -> Acks:
     return ACKS[value]
 
 

@@ -17,7 +17,7 @@ from ..protocol.topic_names import SCHEMAS_TOPIC
 BENCH_TOPIC: Final = "minikafka-bench"
 TO_CHANGE_SCHEMAS: Final = "read write create describe-configs"
 
-Needs = Callable[[Any], Iterable[Grant]]
+type Needs = Callable[[Any], Iterable[Grant]]
 """Returns the grants for a command's arguments, which are the attributes of its argument."""
 
 
@@ -56,7 +56,9 @@ def _consume(given: Any) -> Iterable[Grant]:
 
 def _alter_topic(given: Any) -> Iterable[Grant]:
     if given.partitions is not None:
-        yield allow("alter", topic=given.name)
+        yield allow(
+            "alter" if given.allows_moved_keys else "alter describe-configs", topic=given.name
+        )
     if given.pairs or given.deleted:
         yield allow("alter-configs", topic=given.name)
 

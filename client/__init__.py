@@ -1,22 +1,19 @@
-"""The client library: producer, consumer, admin client, cluster view and worker.
+"""The client library: producer, consumer, admin client and cluster view.
 
-producer, consumer, admin, cluster, worker   the public classes
+producer, consumer, admin, cluster           the public classes
 share_consumer                               the public class for share groups
-client                                       what all but the worker share: connections, life cycle
+client                                       what they share: connections, life cycle
 foreign_methods                              errors for methods that only aiokafka has
 public_path                                  their reprs
 feed                                         the private interface from a worker to its consumer
-copies                                       writes jobs and dead letters, whatever codec and clock
+copies                                       writes delayed records and dead letters
 errors, record, serializers                  their exceptions and data
-conversion                                   converts typed values to JSON and back
-comparison, core_schemas                     its check that they arrive equal, and its rules
 reading                                      reads a known range of offsets
 finite_consumer                              reads to the end for the commands and the test kit
 node_events                                  merges the recent events of all nodes by time
 
 blocking/                                    the same classes with blocking methods
-work/                                        the parts of the worker, and its dead letters
-delay/                                       delayed jobs
+delay/                                       delayed records
 produce/, consume/, share/, administration/  the parts of the other classes
 group/                                       membership in a consumer group, and its coordinator
 network/                                     connections, cluster metadata, requests and retries

@@ -106,13 +106,12 @@ class ClusterDescription:
 class AdminClient(Client[Network]):
     """Describes and changes a cluster.
 
-    Calls without a `timeout_ms` wait up to `request_timeout_ms`, then raise KafkaTimeout. A call
-    about several topics, resources or groups tries all of them. Then it raises the first error,
-    with a message that names everything that failed.
+    Calls without a `timeout_ms` raise KafkaTimeout after `request_timeout_ms`. If a call fails for
+    one of several topics, resources or groups, it still tries the others, and then raises the first
+    error.
 
-    After a connection error, the client repeats calls that only read. It does not repeat a change,
-    which the cluster may have made although the response was lost: check that before you repeat it
-    yourself.
+    After a connection error, the client repeats only calls that read. The cluster may have made a
+    change although the response was lost, so check that before you repeat the call.
     """
 
     @suggest_keywords
@@ -133,11 +132,13 @@ class AdminClient(Client[Network]):
             bootstrap_servers: One or more brokers, as a list or separated by commas. By default,
                 `start` reads the environment; see docs/client-reference.md#the-address.
             client_id: The name of the client in the logs of the broker.
-            request_timeout_ms: The time limit of a request. If a quota delays a producer or a
-                consumer, the delay is added, up to 2 minutes.
-            retry_backoff_ms: The wait before a retry. It doubles each time, up to a second.
+            request_timeout_ms: The time limit of a request. If the broker delays a producer or a
+                consumer because of a quota, the limit grows by that delay, up to 2 minutes.
+            retry_backoff_ms: The wait before a retry. For connections, metadata and a producer's
+                batches, it doubles each time, up to a second.
             metadata_max_age_ms: The interval at which the metadata is refreshed.
-            random: The source of random numbers, for tests.
+            random: A `random.Random`. Seed it in a test to repeat the client's random choices, such
+                as the partition of a record without a key.
         """
         self._timeout_ms = request_timeout_ms
         super().__init__(
@@ -173,7 +174,7 @@ class AdminClient(Client[Network]):
         timeout_ms: int | None = None,
         validate_only: bool = False,
     ) -> None:
-        """Create topics, or check the request without effect if `validate_only` is set."""
+        """Create topics; with `validate_only`, only check whether that would succeed."""
         outcomes = await topic_requests.create_topics(
             self._require_running(), new_topics, self._or_default(timeout_ms), validate_only
         )
@@ -195,7 +196,8 @@ class AdminClient(Client[Network]):
     async def delete_topics(self, names: Sequence[str], *, timeout_ms: int | None = None) -> None:
         """Delete topics with all their records, including those that `send_later` has delayed.
 
-        For these, the user must be allowed to describe and delete `minikafka-delay.TOPIC`.
+        To delete the delayed records, the user must be allowed to describe and delete
+        `minikafka-delay.TOPIC`.
         """
         network, timeout_ms = self._require_running(), self._or_default(timeout_ms)
         await delete_with_delayed(network, self.connector, _listed(names), timeout_ms)
@@ -203,10 +205,9 @@ class AdminClient(Client[Network]):
     async def delete_records(
         self, offsets: Mapping[TopicPartition, int], *, timeout_ms: int | None = None
     ) -> dict[TopicPartition, int]:
-        """Delete the records of each partition below an offset, or all for -1 (KIP-107).
+        """Delete each partition's records below an offset; -1 deletes all (KIP-107).
 
-        Returns the log start offsets. Raises OFFSET_OUT_OF_RANGE for an offset above the high
-        watermark; records of the other partitions may be deleted nevertheless.
+        Returns the new first offset of each partition.
         """
         network = self._require_running()
         offsets = {TopicPartition(*each): offset for each, offset in offsets.items()}
@@ -236,7 +237,7 @@ class AdminClient(Client[Network]):
     ) -> None:
         """Start to move partitions to these brokers, with the preferred leader first (KIP-455).
 
-        None cancels a reassignment. list_partition_reassignments returns those in progress.
+        None in place of the brokers cancels a partition's reassignment.
         """
         network, timeout_ms = self._require_running(), self._or_default(timeout_ms)
         raise_first(
@@ -265,7 +266,7 @@ class AdminClient(Client[Network]):
     async def describe_producers(
         self, partitions: Sequence[TopicPartition]
     ) -> dict[TopicPartition, tuple[ProducerState, ...]]:
-        """Return the producers that the leader of each partition remembers (KIP-664)."""
+        """Return the idempotent and transactional producers of each partition (KIP-664)."""
         network = self._require_running()
         partitions = [TopicPartition(*each) for each in partitions]
         return await broker_requests.describe_producers(network, partitions, self._timeout_ms)
@@ -282,7 +283,7 @@ class AdminClient(Client[Network]):
         return await list_offsets(network, times, self._timeout_ms, reactions=ADMIN)
 
     async def list_topics(self, *, include_internal: bool = False) -> list[str]:
-        """Return the names of all topics, in order."""
+        """Return the names of all topics, sorted."""
         response = await self._request_metadata(None)
         return sorted(
             topic.name
@@ -303,8 +304,7 @@ class AdminClient(Client[Network]):
     async def describe_cluster(self, *, include_fenced_brokers: bool = False) -> ClusterDescription:
         """Return the cluster's id, its controller, and its brokers in order of id.
 
-        `include_fenced_brokers` adds registered brokers that are down (KIP-1073); raises
-        UnsupportedByCluster if the cluster is too old for that.
+        `include_fenced_brokers` adds registered brokers that are down (KIP-1073).
         """
         if include_fenced_brokers:
             network = self._require_running()
@@ -354,10 +354,10 @@ class AdminClient(Client[Network]):
         *,
         validate_only: bool = False,
     ) -> None:
-        """Replace the configs of each resource: all others return to their defaults.
+        """Set these configs of each resource, and reset all its other configs to their defaults.
 
         Two programs that change different configs of one resource undo each other's changes. Prefer
-        incremental_alter_configs, which requires Kafka 2.3.
+        incremental_alter_configs.
         """
         outcomes: list[Outcome] = []
         for node_id, group in configs.by_node(values).items():
@@ -412,10 +412,9 @@ class AdminClient(Client[Network]):
         *,
         brokers: Sequence[int] | None = None,
     ) -> list[GroupListing]:
-        """Return the groups that these brokers coordinate, or the groups of all brokers, in order.
+        """Return the groups that these brokers coordinate, or the groups of all brokers, sorted.
 
-        `states` and `types` select groups, if the brokers support it (KIP-518, KIP-848). Raises the
-        error of a broker that does not respond, because the list would lack its groups.
+        `states` and `types` filter the groups, if the brokers support that (KIP-518, KIP-848).
         """
         if brokers is None:
             brokers = [broker.id for broker in (await self.describe_cluster()).brokers]
@@ -425,7 +424,7 @@ class AdminClient(Client[Network]):
         )
 
     async def describe_groups(self, names: Sequence[str]) -> dict[str, GroupDescription]:
-        """Return these groups of any type with members, by name; raises GROUP_ID_NOT_FOUND."""
+        """Return these groups and their members, by name; raises GROUP_ID_NOT_FOUND."""
         network = self._require_running()
         found = {
             name: await groups.describe_group(network, name, self._timeout_ms)
@@ -435,7 +434,7 @@ class AdminClient(Client[Network]):
         return {name: each for name, (each, _) in found.items() if each is not None}
 
     async def delete_groups(self, names: Sequence[str]) -> None:
-        """Delete groups of any type without members, and their offsets (KIP-229)."""
+        """Delete groups and their offsets; the groups must have no members (KIP-229)."""
         network = self._require_running()
         names = _listed(names)
         raise_first([await groups.delete_group(network, name, self._timeout_ms) for name in names])
@@ -446,7 +445,7 @@ class AdminClient(Client[Network]):
         """Remove members from a group: static ones by instance id, others by member id (KIP-345).
 
         Use this for members that no longer run, so that the group need not wait for their session
-        timeout. A running member joins again. Java calls this removeMembersFromConsumerGroup.
+        timeout. A running member joins again.
         """
         network = self._require_running()
         leaving = [("", each) for each in instance_ids] + [(each, None) for each in member_ids]
@@ -473,8 +472,7 @@ class AdminClient(Client[Network]):
     ) -> dict[str, dict[TopicPartition, OffsetAndMetadata]]:
         """Return all committed offsets of many groups with one request to their coordinator.
 
-        `list_groups(brokers=[coordinator])` returns the groups of a broker. Groups that it does not
-        coordinate any more are left out.
+        `coordinator` is the id of a broker. Groups that it does not coordinate are left out.
         """
         network = self._require_running()
         return await fetch_committed_of_groups(
@@ -496,10 +494,7 @@ class AdminClient(Client[Network]):
     async def list_share_group_offsets(
         self, name: str, partitions: Sequence[TopicPartition] | None = None
     ) -> dict[TopicPartition, ShareOffset]:
-        """Return the start offsets and the lag of a share group, in these partitions or in all.
-
-        Raises UnsupportedByCluster if the cluster has no share groups (KIP-932).
-        """
+        """Return a share group's start offsets and lag, in these partitions or in all (KIP-932)."""
         coordinator = Coordinator(self._require_running(), name)
         return await share_offsets.list_offsets(coordinator, partitions, self._timeout_ms)
 
@@ -508,17 +503,15 @@ class AdminClient(Client[Network]):
     ) -> None:
         """Set the start offsets of a share group that has no members or does not exist yet.
 
-        The group then gets all records from there on, also those that it has finished. Raises
-        NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND for a group of another type, and ValueError for a
-        negative offset.
+        The group then gets all records from these offsets on, including those that it had finished.
         """
         coordinator = Coordinator(self._require_running(), name)
         await share_offsets.alter_offsets(coordinator, offsets, self._timeout_ms)
 
     async def delete_share_group_offsets(self, name: str, topics: Sequence[str]) -> None:
-        """Delete what a share group without members has stored about these topics.
+        """Delete a share group's progress in these topics; the group must have no members.
 
-        The group's option `share.auto.offset.reset` then decides where it starts in them.
+        The group's config `share.auto.offset.reset` then decides where it starts.
         """
         coordinator = Coordinator(self._require_running(), name)
         await share_offsets.delete_offsets(coordinator, _listed(topics), self._timeout_ms)
@@ -531,11 +524,10 @@ class AdminClient(Client[Network]):
         min_duration_ms: int | None = None,
         transactional_id_pattern: str | None = None,
     ) -> list[TransactionListing]:
-        """Return the transactional ids of all brokers, in order, with their states (KIP-664).
+        """Return the transactional ids of all brokers with their states, sorted (KIP-664).
 
-        The filters select transactions in these states, of these producers, open for longer than a
-        duration (KIP-994), or whose transactional id matches a regular expression (KIP-1152).
-        Raises ValueError for an unknown state.
+        `min_duration_ms` selects transactions that have been open for longer (KIP-994).
+        `transactional_id_pattern` is a regular expression (KIP-1152).
         """
         request = ListTransactionsRequest(
             state_filters=list(states),
@@ -562,19 +554,16 @@ class AdminClient(Client[Network]):
     async def abort_transaction(self, partition: TopicPartition, start_offset: int) -> None:
         """Abort a hanging transaction, which is open in a partition since this offset (KIP-664).
 
-        describe_producers returns the start offsets. Abort only a transaction that its coordinator
-        does not know: from another one, the records in this partition would be lost, and those in
-        other partitions committed. Raises INVALID_TXN_STATE if no transaction starts there.
+        describe_producers returns the start offsets. Use this only for a transaction that its
+        coordinator does not know. Any other transaction may still commit, and would then lack its
+        records in this partition.
         """
         network = self._require_running()
         partition = TopicPartition(*partition)
         await transactions.abort_transaction(network, partition, start_offset, self._timeout_ms)
 
     async def describe_users(self, names: Sequence[str] | None = None) -> dict[str, dict[str, int]]:
-        """Return these users, or all, with the iterations of each SCRAM mechanism (KIP-554).
-
-        Raises RESOURCE_NOT_FOUND for a name that does not exist.
-        """
+        """Return these users, or all, with the iterations of each SCRAM mechanism (KIP-554)."""
         names = None if names is None else _listed(names)
         return await users.describe_users(self._require_running(), names, self._timeout_ms)
 
@@ -586,13 +575,13 @@ class AdminClient(Client[Network]):
         mechanisms: Sequence[str] | None = None,
         iterations: int = MIN_ITERATIONS,
     ) -> None:
-        """Add a user, or replace its password (KIP-554). The password itself is not sent.
+        """Add a user, or replace its password (KIP-554).
 
-        The salted password that is sent is enough to log in, so use TLS.
+        The client sends a hash of the password. That is enough to log in, so use TLS.
 
-        `mechanisms` are "SCRAM-SHA-256" and "SCRAM-SHA-512", by default both; the user loses the
-        others. They change one after the other, so repeat a call that has failed. Raises ValueError
-        for an empty password, another mechanism, or iterations outside 4096 to 16384.
+        `mechanisms` are "SCRAM-SHA-256" and "SCRAM-SHA-512", by default both. The user's
+        credentials for any other mechanism are deleted. A call that fails may have changed only one
+        mechanism, so repeat it.
         """
         network = self._require_running()
         await users.set_user(network, name, password, mechanisms, iterations, self._timeout_ms)
@@ -604,8 +593,7 @@ class AdminClient(Client[Network]):
     async def create_acls(self, acls: Sequence[Acl]) -> None:
         """Create ACLs, unless they exist (KIP-140).
 
-        Raises SECURITY_DISABLED if the cluster has no authorizer, as all calls about ACLs do, and
-        INVALID_REQUEST for an invalid ACL; the valid ones are created nevertheless.
+        If one is invalid, this raises INVALID_REQUEST, but still creates the valid ones.
         """
         await acl_requests.create_acls(self._require_running(), acls, self._timeout_ms)
 

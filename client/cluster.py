@@ -81,17 +81,16 @@ class Running(NamedTuple):
         await self.network.close()
 
 
-GetRunning = Callable[[], Running]
+type GetRunning = Callable[[], Running]
 """Returns the parts of the cluster view; raises ClientNotRunning if it is closed."""
 
 
 class Cluster(Client[Running]):
     """A read-only view of a cluster.
 
-    Properties read the client's metadata, which is refreshed every `metadata_max_age_ms`, after a
-    connection breaks, and by `refresh`. Methods ask the cluster at the time of the call. Segments,
-    movements, events and reports are available from minikafka brokers only; other brokers cause
-    UnsupportedByCluster.
+    Properties return cached metadata, which is refreshed every `metadata_max_age_ms`, after a
+    connection breaks, and by `refresh`. Methods ask the cluster at the time of the call. Only
+    minikafka's brokers provide segments, movements, events and reports.
     """
 
     @suggest_keywords
@@ -128,7 +127,7 @@ class Cluster(Client[Running]):
             self._running = Running(network, ControlPlane(network), self._timeout_ms)
 
     async def close(self) -> None:
-        """Close the connections; views of brokers and topics then raise ClientNotRunning."""
+        """Close the connections; the objects for brokers and topics then stop working."""
         self._lifetime.check_loop()
         running, self._running = self._running, None
         self._lifetime.closed()
@@ -175,16 +174,13 @@ class Cluster(Client[Running]):
     ) -> dict[TopicPartition, PartitionOffsets]:
         """Return the offsets of many partitions, with two requests to each of their leaders.
 
-        `end` is None. Raises KafkaTimeout if one of the partitions has no leader.
+        The field `end` is always None. Raises KafkaTimeout if one of the partitions has no leader.
         """
         names = [TopicPartition(*each) for each in partitions]
         return await _list_offsets(self._require_running(), names)
 
     async def groups(self) -> dict[str, GroupDescription]:
-        """Return the classic, consumer and share groups with their members, in order of name.
-
-        A group that is deleted during the call is left out.
-        """
+        """Return the classic, consumer and share groups with their members, in order of name."""
         network, _, timeout_ms = self._require_running()
         node_ids = [broker.id for broker in self.brokers]
         found: dict[str, GroupDescription] = {}
@@ -221,9 +217,9 @@ class Cluster(Client[Running]):
     ) -> NodeEvents:
         """Return recent events of one node: what it has decided and why, one sentence each.
 
-        `from_sequence` is the `next_sequence` of the last result. `is_detailed` adds events of
-        level "debug", which a node records only while they are requested. Raises
-        UnsupportedByCluster if the node has no control plane.
+        To get only newer events, pass the last result's `next_sequence` as `from_sequence`.
+        `is_detailed` adds events of level "debug", which a node records only while they are
+        requested.
         """
         running = self._require_running()
         request = ReadNodeEvents(from_sequence, is_detailed)
@@ -232,17 +228,17 @@ class Cluster(Client[Running]):
         )
 
     async def share_windows(self, node_id: int, group_id: str) -> tuple[ShareWindow, ...]:
-        """Return the records in flight of a share group, in the partitions that a node leads."""
+        """Return a share group's records in flight, in the partitions that a node leads."""
         _, control, timeout_ms = self._require_running()
         return (await control.ask(node_id, DescribeWindows(group_id), Windows, timeout_ms)).windows
 
     async def security_report(self, node_id: int) -> SecurityReport:
-        """Return what is wrong with the security between one node and the others, in sentences."""
+        """Return the security problems between one node and the other nodes."""
         _, control, timeout_ms = self._require_running()
         return await control.ask(node_id, CheckSecurity(), SecurityReport, timeout_ms)
 
     async def storage_report(self, node_id: int) -> StorageReport:
-        """Return the damage, the repairs and a full disk of one node, in sentences."""
+        """Return one node's storage problems: damaged files, repairs, and a full disk."""
         _, control, timeout_ms = self._require_running()
         return await control.ask(node_id, CheckStorage(), StorageReport, timeout_ms)
 
@@ -296,8 +292,8 @@ MAX_PAGES: Final = 1000
 class PartitionOffsets(NamedTuple):
     """The offsets of one replica of a partition.
 
-    `start` is the offset of the first record, `high_watermark` the end for consumers, and `end` the
-    offset of the next record. Kafka does not report `end`, which is None then.
+    `start` is the offset of the first record. Consumers can read up to `high_watermark`. `end` is
+    the offset that the next record will get; with Kafka, it is None.
     """
 
     start: int
@@ -335,15 +331,14 @@ class Partition:
 
     @property
     def in_sync_replicas(self) -> tuple[int, ...]:
-        """The ids of the brokers whose replicas have all acknowledged records."""
+        """The ids of the brokers whose replicas keep up with the leader."""
         return self._info.in_sync_replicas
 
     async def offsets(self, replica: int | None = None) -> PartitionOffsets:
-        """Return the offsets of the leader, or of the replica on another broker.
+        """Return the offsets of the leader, or of the replica on the broker with the id `replica`.
 
-        The control plane gives all offsets of one moment. If the leader's control plane is missing
-        or unreachable, ListOffsets gives them one by one. For other replicas, there is no such
-        fallback: raises UnsupportedByCluster or CannotConnect.
+        A follower's offsets need minikafka's control plane. Without the control plane, the leader's
+        offsets are read one by one, so they may be from different moments.
         """
         try:
             log = await self._describe(0, 0, replica)
@@ -354,10 +349,7 @@ class Partition:
         return PartitionOffsets(log.log_start_offset, log.high_watermark, log.log_end_offset)
 
     async def segments(self, replica: int | None = None) -> tuple[Segment, ...]:
-        """Return the segments of the leader's log, or of the replica on another broker, in order.
-
-        Raises UnsupportedByCluster if that broker has no control plane.
-        """
+        """Return the segments of the leader's log, or of the replica on the broker `replica`."""
         found: list[Segment] = []
         from_offset = 0
         for _ in range(MAX_PAGES):
@@ -371,9 +363,8 @@ class Partition:
     async def movements(self, from_sequence: int = 0) -> Movements:
         """Return how the offsets of the leader and its followers have changed recently.
 
-        The first call starts the recording, which ends 5 s after the last call. `from_sequence` is
-        the `next_sequence` of the last result. Raises UnsupportedByCluster if the leader has no
-        control plane.
+        The leader records these changes from the first call until 5 s after the last one. To get
+        only newer changes, pass the last result's `next_sequence` as `from_sequence`.
         """
         request = WatchPartition(self.topic, self.index, from_sequence)
         return await self._ask(request, Movements)
@@ -507,7 +498,7 @@ class Broker:
 
     @property
     def is_controller(self) -> bool:
-        """Whether the metadata names this broker as controller; Kafka in KRaft mode names any."""
+        """Whether the metadata names this broker as controller; Kafka names a random broker."""
         return self.running().network.metadata.controller_id == self.id
 
     @property

@@ -1,4 +1,4 @@
-"""Writes copies of records: delayed jobs, dead letters, and the letters that are resent.
+"""Writes copies of records: delayed ones, dead letters, and the letters that are resent.
 
 A copy has the timestamp of this machine's clock, and gzip, which all clients read. If a broker
 refuses the copy, it is sent again:
@@ -7,6 +7,8 @@ refuses the copy, it is sent again:
     without timestamp   if the clock differs too much from the broker's (KIP-937)
     in the best codec   if it is too large: the original may fit only with zstd, or uncompressed
 """
+
+# pyright: reportPrivateUsage=false
 
 import asyncio
 import contextlib
@@ -42,7 +44,10 @@ class CopyProducer(Producer):
     ) -> None:
         """The options are those of a Producer; for `idle_patience_ms`, see NetworkSettings."""
         super().__init__(
-            compression_type=compression_type, max_request_bytes=MAX_RECORD_BYTES, **options
+            compression_type=compression_type,
+            max_request_bytes=MAX_RECORD_BYTES,
+            check_timestamp_unit=False,
+            **options,
         )
         self._settings = replace(self._settings, renews_id=True)
         self._network_settings = replace(
@@ -148,9 +153,14 @@ def without_timestamp(record: ProducerRecord, error: Exception) -> ProducerRecor
     return record._replace(timestamp_ms=NO_TIMESTAMP) if is_refused and has_timestamp else None
 
 
+def has_serializers(producer: Producer) -> bool:
+    """Return whether a producer needs deserialized records, and cannot copy their bytes."""
+    return producer._has_serializers
+
+
 async def ensure_for(producer: Producer, topic: SideTopic, timeout_ms: int | None = None) -> None:
     """Create a side topic or lift its inherited limits, now and whenever it has been deleted."""
-    running = producer._require_running()  # pyright: ignore[reportPrivateUsage]
+    running = producer._require_running()
     timeout_ms = timeout_ms or running.network.settings.request_timeout_ms
     await running.side_topics.ensure(topic, timeout_ms)
 

@@ -7,7 +7,7 @@
     AuthenticationFailed   TLS or SASL has failed; each cause has a subclass (transport/errors)
     UnsupportedByCluster   the cluster lacks a feature
     ClientNotRunning       the client was used before start(), after close(), or in another loop
-    NoOffset               a partition has no position, and `auto_offset_reset` is "none"
+    NoOffset               a partition has no position, as with `auto_offset_reset="none"`
     LogTruncation          the same, after the cluster lost records that this consumer had read
     DeserializationError   a deserializer has raised an error; this one has the record's bytes
 
@@ -61,7 +61,7 @@ __all__ = [
 
 @public
 class ClientNotRunning(KafkaError):
-    """The client was used before start() or after close(); `async with` calls both."""
+    """The client is not started, is closed, or belongs to another process or event loop."""
 
     code = ErrorCode.INVALID_REQUEST
 
@@ -73,7 +73,7 @@ class OpenTransaction(KafkaTimeout):
 
 @public
 class NoOffset(KafkaError):
-    """The position is unknown or out of range, and `auto_offset_reset` is "none"."""
+    """A partition has no position, because `auto_offset_reset` is "none" or a seek is refused."""
 
     code = ErrorCode.OFFSET_OUT_OF_RANGE
 
@@ -83,7 +83,7 @@ class LogTruncation(NoOffset):
     """The new leader of a partition lacks records that this consumer has read (KIP-320)."""
 
     offset: int | None = None
-    """The first offset with another record, to which to seek; None if it is unknown."""
+    """Where the logs begin to differ, so seek there; None if it is unknown."""
 
 
 if TYPE_CHECKING:  # Only classes can be used in annotations.
@@ -104,7 +104,7 @@ class DeserializationError(InvalidRecord):
     record: ConsumerRecord
     """The record, with its key and value as bytes."""
     seek_to: tuple[tuple[str, int], int]
-    """The position behind that record; never None."""
+    """The arguments for `seek` that skip this record."""
 
 
 @public

@@ -4,12 +4,12 @@ They choose how long to wait for a transaction, stop at a time, or change the nu
 one call to the next. The rules for the end are in consume/ends.
 """
 
-import sys
 from collections.abc import Iterable, Mapping
 
 from ..protocol.topic_partition import TopicPartition
 from .consume import ends as end_rules
-from .consume.ends import Ends, offsets_at, open_transaction
+from .consume.ends import Ends
+from .consume.open_transactions import held_back, offsets_at, open_transaction
 from .consume.readers import Call, current_reader
 from .consumer import Consumer
 from .network.requests import LATEST
@@ -23,7 +23,7 @@ class FiniteConsumer(Consumer):
         self, ends: Ends, max_records: int
     ) -> dict[TopicPartition, list[ConsumerRecord]]:
         """Wait for records before the ends; return none at the ends. Raises as `until_end` does."""
-        call = Call(current_reader(), sys.exception(), ends=ends)
+        call = Call(current_reader(), ends=ends)
         return await self._collect(call, max_records, timeout_ms=0)
 
     async def log_offsets(
@@ -39,12 +39,6 @@ class FiniteConsumer(Consumer):
     async def wait_for_transactions(self, ends: Mapping[TopicPartition, int]) -> None:
         """Wait, without reading, until no transaction hides these ends; raises OpenTransaction."""
         network = self._require_running().network
-        deadline_ms = network.now_ms() + end_rules.TRANSACTION_WAIT_MS
-        while True:
-            stable = await self.end_offsets(list(ends))
-            ends = {name: end for name, end in ends.items() if stable[name] < end}
-            if not ends:
-                return
-            if network.now_ms() >= deadline_ms:
-                raise await open_transaction(network, min(ends), stable[min(ends)])
-            await network.pause(deadline_ms)
+        wait_ms = end_rules.TRANSACTION_WAIT_MS
+        if hidden := await held_back(network, ends, self._settings.timeout_ms, wait_ms):
+            raise await open_transaction(network, *min(hidden.items()))

@@ -11,8 +11,8 @@ Invariants:
 
 - Records of one partition are written in the order in which their calls began, also if these wait.
 - Every delivery ends within `delivery_timeout_ms` plus the time of one request.
-- Every wait has a time limit, and a timeout error that names what was missing.
-- The error of a record is raised by its delivery, or by `close` if the program never checks that.
+- Every wait for the cluster has a time limit, and a timeout error that names what was missing.
+- The error of a record is raised by its delivery, or else by `flush` or `close`.
 - Memory use: `buffer_memory_bytes` for encoded records, the overhead that produce/accumulator
   describes, and for each broker one request of `max_request_bytes` that waits for the socket.
 
@@ -24,30 +24,29 @@ Left out: two-phase commit (KIP-939).
 
 import asyncio
 import contextlib
-import copy
 import logging
+import math
 import sys
 import time
-from asyncio.tasks import sleep
-from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping, Sequence, Sized
+from asyncio.tasks import current_task, sleep
+from collections.abc import AsyncGenerator, Callable, Iterable, MutableSequence
 from datetime import datetime, timedelta
 from functools import partial
-from itertools import repeat
 from random import Random
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, Self, TypeGuard, TypeVar, Unpack
 
 from ..protocol.compression import CompressionType
 from ..protocol.errors import ErrorCode, KafkaError
-from ..protocol.records import PLACE_BYTES, RecordHeader, encode_content
+from ..protocol.records import encode_record_headers
 from ..transport.connection import MAX_QUOTA_DELAY_MS
-from .administration.side_topics import SideTopics
+from .administration.side_topics import SideTopics, configs_of
 from .client import Client
 from .delay import steps as delay_steps
 from .delay.topic import DelayTopic, DelayTopics
 from .errors import ClientNotRunning, KafkaTimeout, ProducerFenced
 from .foreign_methods import ForeignMethod
-from .group.offsets import GroupMetadata, Offsets, committable
+from .group.offsets import GroupMetadata, Offsets
 from .lifecycle.lifetime import END_S
 from .lifecycle.process_end import sigterm
 from .lifecycle.tasks import require_loop
@@ -55,44 +54,39 @@ from .network.metadata import TopicInfo
 from .network.network import Network
 from .options.config import suggest_keywords
 from .options.security_options import SecurityOptions
-from .produce.accumulator import (
-    ADDED,
-    BATCH_FULL,
-    RECORD_OVERHEAD_BYTES,
-    Accumulator,
-    AccumulatorSettings,
-    record_bytes,
-)
+from .produce.accumulator import ADDED, BATCH_FULL, Accumulator, AccumulatorSettings
 from .produce.buffers import PLAIN_TYPES, as_bytes, header_pairs, value_as_bytes
-from .produce.bulk import BulkAppender, Encoded, Span, make_encoded, room_for
-from .produce.call_order import AT_ONCE, Lines, Place, Turn
+from .produce.bulk import OVERHEAD_BYTES, BulkAppender, Checked, Columns, Results, Span
+from .produce.call_order import Lines, Place
 from .produce.delivery import Delivery
+from .produce.expiry import Configs, ExpiryWarnings, looks_like_seconds
 from .produce.linger import DEFAULT_LINGER_MS
-from .produce.partitioner import Partitioner, PartitionerName, PartitionFunction, make_partitioner
+from .produce.partitioner import Partitioner, PartitionerName, PartitionFunction
 from .produce.sender import Sender
+from .produce.table import Arguments, Headers, Table, many_arguments
 from .produce.transactional_sender import TransactionalSender
 from .produce.unseen_errors import is_failure
-from .record import ConsumerRecord, RecordMetadata
+from .record import ProducerRecord, RecordMetadata, Records
 
 log = logging.getLogger(__name__)
 
 # Without the bound, pyright takes the parameter of a lambda for an `object`.
 Key = TypeVar("Key", bound=Any, contravariant=True, default=Any)
 Value = TypeVar("Value", bound=Any, contravariant=True, default=Any)
-Headers = Mapping[str, bytes | None] | Sequence[RecordHeader]
 CompressionName = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 Acks = Literal["all", -1, 0, 1]
 Serializer = Callable[[Value], bytes | None]
-OnSpan = Callable[[Span], object]
-Arguments = tuple[str, Any, Any, Headers | None, int | None, int | None]
-"""The arguments of `send`, as in a ProducerRecord."""
+type OnSpan = Callable[[Span], object]
 
 BATCH_SIZE_BYTES: Final = 64 << 10  # Kafka's 16 KiB halve the throughput at the same latency.
 BUFFER_MEMORY_BYTES: Final = 32 << 20
 MAX_REQUEST_BYTES: Final = 1 << 20  # also the largest record; the default limit of brokers
+CHUNK_BYTES: Final = 128 << 10
+"""How much of many records is appended in one step, which delays all other tasks."""
 CLOSE_AFTER_ERROR_S: Final = 5.0
 NO_TIMESTAMP: Final = -1
 MAX_TIMESTAMP_MS: Final = 2**63 - 1
+_NO_HEADERS: Final = encode_record_headers(())
 _WRONG_TYPE: Final = (TypeError, ValueError, AttributeError, OverflowError)
 
 
@@ -101,6 +95,8 @@ class Producer(Client["Running"], Generic[Key, Value]):
 
     _FAILED_ABORT_LEVEL = logging.WARNING
     """A worker's own producers log less: the user has opened no transaction, and need not act."""
+    _WARNS_OF_EXPIRY = True
+    """Whether to warn of records that are older than the retention; a command may check itself."""
 
     if not TYPE_CHECKING:
         create_batch = ForeignMethod("use send_many()")
@@ -123,6 +119,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
         partitioner: PartitionerName | PartitionFunction = "murmur2",
         key_serializer: Serializer[Key] | None = None,
         value_serializer: Serializer[Value] | None = None,
+        check_timestamp_unit: bool = True,
         transactional_id: str | None = None,
         transaction_timeout_ms: int = 60_000,
         max_block_ms: int = 60_000,
@@ -137,33 +134,34 @@ class Producer(Client["Running"], Generic[Key, Value]):
         """Check the options; raises ValueError or TypeError. `start` opens the connections.
 
         Args:
-            acks: The acknowledgement to wait for: "all", 1 or 0. The last two turn idempotence off,
-                so records can be lost or duplicated; see docs/replication.md#acknowledgements-acks.
-            enable_idempotence: Retries create no duplicates and keep the order. With None, it is on
-                if `acks` is "all".
-            enable_gapless_guarantee: Stop after a record has failed, so that no later record of its
-                partition is written without it. No effect with a `transactional_id`, because the
-                whole transaction fails.
+            acks: The acknowledgement to wait for: "all", 1 or 0. With 1 or 0, records can be lost
+                or duplicated; see docs/replication.md#acknowledgements-acks.
+            enable_idempotence: Prevents retries from duplicating or reordering records. By default,
+                it is on if `acks` is "all".
+            enable_gapless_guarantee: Stop the producer when a record fails, so that no later record
+                of its partition is written. It has no effect in transactions.
             compression_type: "gzip", "snappy", "lz4" or "zstd".
-            linger_ms: The wait for further records before a batch is sent. If you do not set it, a
-                batch is sent at once when a single caller waits for its result, unless `acks` is 0,
-                a request is in flight, or callers have overlapped in the last second.
+            linger_ms: How long a batch waits for more records. If you do not set it, a program that
+                awaits each record before it sends the next has no such wait, unless `acks` is 0.
             batch_size_bytes: The maximum size of a batch.
             buffer_memory_bytes: The memory for records that are not delivered yet.
             max_request_bytes: The maximum size of a record and of a request. Requests with several
                 batches never exceed 8 MiB.
-            partitioner: Chooses the partition of a key: "murmur2" as in Java, "consistent_random"
-                as in librdkafka, "round_robin", or a function.
+            partitioner: Chooses the partition of a record: "murmur2" as in Java,
+                "consistent_random" as in librdkafka, "round_robin", or a function. The function
+                gets the key, all partitions, and those with a leader.
             key_serializer, value_serializer: A function from an object to bytes.
+            check_timestamp_unit: Refuse a `timestamp_ms` with ten digits, which looks like seconds.
+                Set it to False to copy existing records with whatever timestamps they have.
             transactional_id: Names the producer across restarts; each running producer needs its
                 own. With it, records can be sent only in transactions.
             transaction_timeout_ms: The time after which the cluster aborts a transaction, so that
                 consumers do not wait for a crashed producer.
-            max_block_ms: The longest wait of `send` for buffer memory or metadata, and of a
-                transaction for its coordinator.
-            delivery_timeout_ms: The time limit of a record, with all retries. A request in progress
-                at this time still has its full `request_timeout_ms`.
-            wall_clock: Returns seconds since 1970, for tests.
+            max_block_ms: The longest time that `send` waits for buffer memory or metadata, and that
+                a transaction waits for its coordinator.
+            delivery_timeout_ms: The time limit for delivering a record, including retries. A
+                request that is already in flight may still take `request_timeout_ms`.
+            wall_clock: Replaces the system clock in tests. It returns seconds since 1970.
         """
         self._acks = _acks(acks)
         is_idempotent = self._acks == -1 if enable_idempotence is None else enable_idempotence
@@ -208,20 +206,20 @@ class Producer(Client["Running"], Generic[Key, Value]):
         )
         self._transactional_id = transactional_id
         self._transaction_timeout_ms = transaction_timeout_ms
-        self._partitioner = make_partitioner(partitioner, self._random)
+        self._partitioner = Partitioner(partitioner, self._random)
         self._key_serializer = key_serializer
         self._value_serializer = value_serializer
+        self._has_serializers = key_serializer is not None or value_serializer is not None
         self._max_block_ms = max_block_ms
         self._wall_clock = wall_clock
-        self._small_bytes = (max_request_bytes - RECORD_OVERHEAD_BYTES) // 5
-        """Up to this encoded size, no record is too large, even if it has only headers."""
+        self._checks_timestamp_unit = check_timestamp_unit
+        self._chunk_bytes = min(CHUNK_BYTES, 2 * batch_size_bytes, buffer_memory_bytes // 8)
 
     async def start(self) -> Self:
-        """Find the cluster; raises CannotConnect or KafkaTimeout within `request_timeout_ms`.
+        """Connect to the cluster; raises CannotConnect or KafkaTimeout.
 
         With a `transactional_id`, this aborts the open transaction of an earlier producer with the
-        same id, whose next call raises ProducerFenced. Raises UnsupportedByCluster if there are no
-        transactions.
+        same id. That producer's next call raises ProducerFenced.
         """
         await super().start()
         return self
@@ -232,11 +230,19 @@ class Producer(Client["Running"], Generic[Key, Value]):
         network = self._new_network()
         await network.start()
         accumulator = Accumulator(self._settings, network.loop)
-        if self._transactional_id is None:
+        if (name := self._transactional_id) is None:
             sender = Sender(network, accumulator, self._acks)
             sender.start()
         else:
-            sender = await self._start_transactional(network, accumulator, self._transactional_id)
+            timeout_ms = self._transaction_timeout_ms
+            sender = TransactionalSender(network, accumulator, self._acks, name, timeout_ms)
+            sender.start()
+            try:
+                await sender.initialize(self._max_block_ms)
+            except BaseException:
+                sender.close()
+                await network.close()
+                raise
         self._running = Running(network, accumulator, sender, self._partitioner)
         sigterm.add_in_loop(self, self._deliver_before_sigterm)
 
@@ -250,60 +256,38 @@ class Producer(Client["Running"], Generic[Key, Value]):
             sender = self._running.sender
             sender.refusal = sender.refusal or ClientNotRunning("SIGTERM is ending the process")
             with contextlib.suppress(KafkaError):
-                await self.flush(END_S)
+                await self.flush(END_S, raise_errors=False)
             sender.unseen_errors.log()
             self._lifetime.abandon()
         sigterm.discard(self)
 
-    async def _start_transactional(
-        self, network: Network, accumulator: Accumulator, transactional_id: str
-    ) -> TransactionalSender:
-        """Start a sender that has its producer id; after an error, close the network."""
-        sender = TransactionalSender(
-            network,
-            accumulator,
-            self._acks,
-            transactional_id,
-            self._transaction_timeout_ms,
-        )
-        sender.start()
-        try:
-            await sender.initialize(self._max_block_ms)
-        except BaseException:
-            sender.close()
-            await network.close()
-            raise
-        return sender
-
     async def close(self, timeout: float | None = None) -> None:
         """Deliver all sent records, then close; raises KafkaTimeout after `timeout` seconds.
 
-        Without a timeout, this takes until each record is delivered or `delivery_timeout_ms` has
-        passed. Aborts an open transaction. The producer is closed in any case.
+        This aborts an open transaction. The producer is closed even if this raises an error.
 
-        Raises the first error of a record whose result the program has not retrieved, except in
-        transactions. `asyncio.wait` retrieves no results. In the blocking producer, any callback
-        counts as a check. If another exception, except that of `sys.exit(0)`, is the reason for
-        closing, the record's error is only logged.
+        Like `flush`, this raises the error of a failed record that the program has not seen.
 
-        If an `async with` block ends with such an exception, the producer gives up after 5 seconds.
+        If the producer is closed because of another exception, it only logs the record's error. An
+        `async with` block then waits at most 5 seconds for the remaining records.
         """
         if (running := self._running) is None:
             return
         self._lifetime.check_loop()
         self._prepare_close(raises_unseen=not is_failure(sys.exception()))
         sender = running.sender
+        deadline_ms = running.network.now_ms() + (math.inf if timeout is None else timeout * 1000)
         try:
             try:
                 if isinstance(sender, TransactionalSender):
                     await self._abort_within(sender, timeout)
                 else:
-                    await self.flush(timeout)
+                    await self.flush(timeout, raise_errors=False)
+                await running.expiry.finish(deadline_ms)
             finally:
                 await self._stop()
             if running.raises_unseen:
-                await sleep(0)  # The callbacks of the last records may still check their results.
-                sender.unseen_errors.raise_first()
+                await running.raise_unseen()
         finally:
             sender.unseen_errors.log()
 
@@ -347,52 +331,39 @@ class Producer(Client["Running"], Generic[Key, Value]):
         partition: int | None = None,
         timestamp_ms: int | None = None,
     ) -> Delivery:
-        """Add a record to the buffer; return its delivery, which gives the position when awaited.
+        """Add a record to the buffer; return a Delivery, which you can await for its offset.
 
-        Waits up to `max_block_ms` for free buffer memory and for the metadata of a new topic, then
-        raises KafkaTimeout. Raises MessageTooLarge, and ValueError for an unknown partition. If
-        this call is cancelled, the record may be written anyway.
+        Waits up to `max_block_ms` for buffer memory and for the topic's metadata, then raises
+        KafkaTimeout. Raises MessageTooLarge for a record above `max_request_bytes`. If this call is
+        cancelled, the record may be written anyway.
 
-        Keys, values and the values of headers are None, bytes, or any other buffer, such as a NumPy
-        array. Only its bytes are stored, without type or shape. Text and single numbers raise
-        TypeError, including those of NumPy: encode them, or use a serializer.
+        Without serializers, keys and values are None, bytes, or another buffer, such as a NumPy
+        array. An array is stored without its type or shape. `headers` are a dictionary or pairs.
 
-        An empty key counts: all records with `b""` go to the same partition. Records without a key
-        go to one partition for about `batch_size_bytes`, and then to another one. `headers` are a
-        dictionary or pairs.
+        The default partitioner treats `b""` as a key like any other. It sends records without a key
+        to one partition for about `batch_size_bytes`, and then to another one.
 
-        A batch that exceeds the topic's `max.message.bytes` is sent again in smaller batches. Only
-        a single record above the limit fails, with MESSAGE_TOO_LARGE.
+        `timestamp_ms` is in milliseconds since 1970; a number that looks like seconds raises
+        ValueError. Retention counts from it, so a record that is already older than the topic's
+        `retention.ms` is soon deleted.
         """
-        running = self._running
-        if running is None or running.sender.refusal is not None:
-            running = self._require_accepting()
-        known = running.topics.get(topic)
-        if (
-            known is None
-            or running.waiting
-            or topic in running.lines
-            or not (partition is None or _has_partition(known, partition))
-        ):
+        running = self._running or self._require_running()
+        # `Running.topic` would be another call for each record.
+        known = running.topics.get(topic) if partition is None else running.topic(topic, partition)
+        if known is None or running.sender.refusal or running.waiting or topic in running.lines:
             return await self._send_in_line((topic, value, key, headers, partition, timestamp_ms))
-        raw_key, raw_value, partition, timestamp_ms = self._prepare(
-            known, value, key, partition, timestamp_ms
-        )
+        record = self._check(known, topic, value, key, headers, partition, timestamp_ms)
+        size, _, count, partition, time_ms, raw_key, raw_value, encoded, _ = record
         if partition is None:
-            count = len(known.partitions)
-            partition = self._partitioner.partition(topic, None, count, known.available)
-        # This writes straight into the batch. `_encode` and `append_all` take twice the CPU time.
-        try:
-            pairs = header_pairs(headers) if headers else ()
-            result, batch = running.append(
-                topic, partition, timestamp_ms, raw_key, raw_value, pairs, running.now_ms
-            )
-        except _WRONG_TYPE as error:
-            raise _wrong_type(topic, raw_key, raw_value, error) from error
+            partition = self._partitioner.partition(topic, raw_key, count, known.available)
+        # This writes straight into the batch. `append_all` is much slower for a single record.
+        result, batch = running.accumulator.append(
+            topic, partition, time_ms, raw_key, raw_value, encoded, size, running.now_ms
+        )
         if batch is None:
-            content = self._content(topic, partition, raw_key, raw_value, pairs)
-            span = await self._append_one(Encoded(timestamp_ms, content, topic, partition))
-            return span.delivery()
+            return (await self._append_one(record)).delivery()
+        if batch.delivery.last_sender() is not current_task():
+            batch.delivery.note_sender(current_task())
         delivery = Delivery(batch.delivery, batch.builder.record_count - 1)
         if result != ADDED:
             running.sender.wake()
@@ -421,25 +392,19 @@ class Producer(Client["Running"], Generic[Key, Value]):
         partition: int | None = None,
         *,
         keys: Iterable[Key | None] | None = None,
-    ) -> list[Delivery]:
-        """Send values in order, a batch at a time; return their deliveries in order.
+    ) -> MutableSequence[Delivery]:
+        """Send a record for each of the values; return their deliveries in the same order.
 
-        `key` is for all records, and `keys` has one for each. If a record raises one of the errors
-        of `send`, the earlier ones are sent, and the later ones are not. A generator may reuse the
-        object that it yields. If it yields more or fewer values than there are `keys`, ValueError
-        comes only after the earlier records.
+        `key` is one key for all records, and `keys` has one for each. If this raises an error at
+        one value, the earlier values are sent, and the later ones are not.
+
+        Other calls that send to the same topic wait until this one ends, even beyond
+        `max_block_ms`. So give a long import a producer of its own.
         """
-        deliveries: list[Any] = []
-
-        def note(span: Span) -> None:
-            deliveries.extend(repeat(None, span.records[-1].tag + 1 - len(deliveries)))
-            for index, number in span.tags():
-                deliveries[number] = Delivery(span.batch, index)
-
-        records = many_arguments(topic, values, key, partition, keys)
-        with self._place_for(topic) as place:
-            await self._send_all(records, note, self._turn(place.in_turn))
-        return deliveries
+        records, spans = many_arguments(topic, values, key, partition, keys), list[Span]()
+        with self._place_for(topic, is_single=False) as place:
+            await self._send_all(records, spans.append, place)
+        return Results[Delivery].of(spans, Delivery)
 
     async def send_later(
         self,
@@ -454,34 +419,51 @@ class Producer(Client["Running"], Generic[Key, Value]):
     ) -> Delivery:
         """Send a record that reaches its topic after `delay_s` seconds, or at the time `at`.
 
-        Until then, it waits in a delay topic, which this call creates if needed; the delivery gives
-        the position there. A Worker of `topic` has to run to forward it. A time in the past means
-        now. Raises ValueError for a time more than 366 days ahead or without a time zone, and the
-        errors of `send`.
+        Until then, for at most 366 days, the record waits in a delay topic, and the delivery gives
+        its position there. A Worker of `topic` has to run to forward it; see
+        docs/worker-reference.md#delayed-jobs. A time in the past means now.
 
-        Serializers, partitioner, headers and transactions work as with `send`. The partition is
-        chosen now. The timestamp is the time at which the record reaches its topic, or -1 if the
-        broker refuses the worker's clock. See docs/worker-reference.md#delayed-jobs.
+        The record's partition is chosen now. Its timestamp is the time at which it reaches its
+        topic, or -1 if the broker refuses that timestamp because the worker's clock is wrong.
         """
         due_ms, now_ms = times_ms = self._due_time(delay_s, at)
         if due_ms <= now_ms:
             return await self.send(topic, value, key, headers, partition)
         _check_topic(topic)
-        with self._place_for(delay_steps.delay_topic_of(topic)) as place:
-            turn = self._turn(place.finish_in_turn)
-            known, waits_in = await self._topics_for_later(topic, partition)
-            arguments = topic, value, key, headers, partition, None
-            record = self._encode_later(waits_in, times_ms, known, arguments, None)
-            return (await self._append_one(record, turn=turn)).delivery()
+        with self._place_for(delay_steps.delay_topic_of(topic), is_single=True) as place:
+            waits_in = await self._delay_topic_for(topic, partition)
+            known = await self._topic_for(topic, partition)
+            arguments = topic, value, key, headers, partition, None, None
+            record = self._check_later(waits_in, times_ms, known, *arguments)
+            return (await self._append_one(record, place=place)).delivery()
 
-    async def flush(self, timeout: float | None = None) -> None:
-        """Wait until every record sent so far is written or has failed.
+    async def flush(self, timeout: float | None = None, *, raise_errors: bool = True) -> None:
+        """Wait until every record sent so far is written; raises the error of one that has failed.
 
-        Without a `timeout` in seconds, this takes `delivery_timeout_ms` plus the time of one
-        request at most. KafkaTimeout gives the number of unfinished records. Errors of records are
-        raised by their deliveries, not here.
+        This raises KafkaTimeout after `timeout` seconds. In a transaction, the commit raises the
+        errors of records, and this method does not.
+
+        An error is raised only once, and only if the program has not retrieved the record's result.
+        `asyncio.wait` does not retrieve results, but a callback on a blocking producer's future
+        does. To check the results yourself afterwards, pass `raise_errors=False`.
+
+        If tasks or threads share the producer, each one gets the errors of its own records, so call
+        `flush` in the one that has called `send`. It also raises the error of another one's record,
+        unless that sender is waiting in `flush` itself, or has already got the error.
         """
+        await self._flush_for(current_task(), timeout, raise_errors)
+
+    async def _flush_for(self, caller: object, timeout: float | None, raise_errors: bool) -> None:
         running = self._require_running()
+        if not raise_errors:
+            await self._wait_for_outcomes(running, timeout)
+            return
+        with running.sender.unseen_errors.flushing(caller):
+            await self._wait_for_outcomes(running, timeout)
+            await running.raise_unseen(caller)
+
+    async def _wait_for_outcomes(self, running: Running, timeout: float | None) -> None:
+        """Wait until every record sent so far is written or has failed; raises KafkaTimeout."""
         request_ms = self._network_settings.request_timeout_ms + MAX_QUOTA_DELAY_MS
         limit_ms = self._settings.delivery_timeout_ms + request_ms
         timeout_ms = limit_ms if timeout is None else int(timeout * 1000)
@@ -496,18 +478,16 @@ class Producer(Client["Running"], Generic[Key, Value]):
                 if left := sum(each.open_count for each in sent):
                     raise KafkaTimeout(
                         f"{left} records were not delivered within {timeout_ms} ms"
-                        f"{_last_error(running)}"
+                        f"{running.last_error()}"
                     )
 
     @contextlib.asynccontextmanager
     async def transaction(self) -> AsyncGenerator[None]:
-        """Begin a transaction for an `async with` block: commit it at the end.
+        """Begin a transaction for an `async with` block, and commit it at the end.
 
-        An exception in the block aborts the transaction. So does a record that was not delivered;
-        its error is raised at the end of the block. After a ProducerFenced that is not `retriable`,
-        this producer cannot continue.
-
-        A producer has one transaction at a time, with the records of all tasks that share it.
+        An exception in the block aborts the transaction. So does a record that fails, and the end
+        of the block then raises its error. A producer has one transaction at a time, which includes
+        the records of all tasks that share the producer.
         """
         await self.begin_transaction()
         sender = self._require_transactional()
@@ -522,7 +502,8 @@ class Producer(Client["Running"], Generic[Key, Value]):
     async def begin_transaction(self) -> None:
         """Begin a transaction; all records belong to it until it is committed or aborted.
 
-        First finishes the previous one, if its abort has failed or its commit was cancelled.
+        If the abort of the previous transaction has failed, or the call that committed it was
+        cancelled, this method first completes that abort or commit.
         """
         sender = self._require_transactional()
         await sender.finish_previous(self._max_block_ms)
@@ -531,8 +512,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
     async def commit_transaction(self) -> None:
         """Deliver all records and commit; raises the error of a record that was not delivered.
 
-        After such an error, abort the transaction. After KafkaTimeout, it may have been committed:
-        call this method again, or start another producer with the same `transactional_id`.
+        See docs/producer-reference.md#errors-of-transactions.
         """
         await self._require_transactional().commit(self._max_block_ms)
 
@@ -541,20 +521,20 @@ class Producer(Client["Running"], Generic[Key, Value]):
         await self._require_transactional().abort(self._max_block_ms)
 
     async def send_offsets_to_transaction(
-        self, offsets: Offsets | ConsumerRecord, group: str | GroupMetadata
+        self, offsets: Offsets | Records, group: str | GroupMetadata
     ) -> None:
-        """Commit offsets of a consumer group with the transaction; its consumer must not do so.
+        """Commit offsets of a consumer group as part of the transaction.
 
-        `offsets` are as in `Consumer.commit`. With `Consumer.group_metadata()` as `group`, the
-        transaction fails if the consumer has lost its partitions to another member; a group id
-        alone does not check this (KIP-447).
+        `offsets` are as in `Consumer.commit`. Pass `Consumer.group_metadata()` as `group`, so that
+        the transaction fails if the consumer has lost its partitions to another member (KIP-447).
 
-        With `group_metadata()`, offsets of a topic that was deleted and created again raise
-        UNKNOWN_TOPIC_ID, and the transaction has to be aborted.
+        With `group_metadata()`, this also raises RuntimeError if the offsets would skip records
+        whose offsets were sent to an aborted transaction. So call it first in each transaction; see
+        docs/client.md#transactions. With only a group id, neither is checked.
         """
         member = GroupMetadata(group) if isinstance(group, str) else group
         sender = self._require_transactional()
-        await sender.send_offsets(committable(offsets), member, self._max_block_ms)
+        await sender.send_offsets(offsets, member, self._max_block_ms)
 
     async def partitions_for(self, topic: str) -> list[int]:
         """Return the topic's partitions; raises KafkaTimeout, or the error of the topic."""
@@ -628,20 +608,17 @@ class Producer(Client["Running"], Generic[Key, Value]):
         finally:
             sender.transaction.stop(ClientNotRunning("the producer was closed in a transaction"))
 
-    def _place_for(self, topic: str) -> Place:
+    def _place_for(self, topic: str, *, is_single: bool) -> Place:
         _check_topic(topic)
-        return Place(self._require_accepting().lines, topic)
-
-    def _turn(self, run: Callable[[Callable[[], object]], object]) -> Turn:
-        return Turn(run, self._require_running().sender.transaction_count)
+        running = self._require_accepting()
+        return Place(running.lines, topic, running.sender.transaction_count, is_single=is_single)
 
     async def _send_in_line(self, arguments: Arguments) -> Delivery:
         """Send a record that may have to wait: for its topic, for memory, or for earlier calls."""
         topic, _, _, _, partition, _ = arguments
-        with self._place_for(topic) as place:
-            turn = self._turn(place.finish_in_turn)
-            record = self._encode(await self._topic_for(topic, partition), arguments, None)
-            return (await self._append_one(record, turn=turn)).delivery()
+        with self._place_for(topic, is_single=True) as place:
+            record = self._check(await self._topic_for(topic, partition), *arguments)
+            return (await self._append_one(record, place=place)).delivery()
 
     async def _topic_for(self, topic: str, partition: int | None) -> TopicInfo:
         """Return the topic of a record, when it is known and has this partition."""
@@ -652,97 +629,134 @@ class Producer(Client["Running"], Generic[Key, Value]):
             known = await running.network.topic_with(topic, partition, self._max_block_ms)
         return known
 
-    def _prepare(
+    def _check(
         self,
         known: TopicInfo,
+        topic: str,
         value: Any,
         key: Any,
-        partition: int | None,
-        timestamp_ms: int | None,
-    ) -> tuple[bytes | None, bytes | None, int | None, int]:
-        """Return the key and value as bytes, the partition and the timestamp of a record.
-
-        The partition stays None if it is the sticky one, which is chosen when the record is added.
-        """
-        if self._key_serializer is not None and key is not None:
-            key = self._key_serializer(key)
-        if self._value_serializer is not None and value is not None:
-            value = self._value_serializer(value)
-        if type(value) not in PLAIN_TYPES or type(key) not in PLAIN_TYPES:
-            key, value = _as_bytes(known.name, key, value)
-        if timestamp_ms is None:
-            timestamp_ms = int(self._wall_clock() * 1000)
-        else:
-            _check_timestamp(known.name, timestamp_ms)
-        if partition is None and (key is not None or not self._partitioner.is_sticky):
-            count = len(known.partitions)
-            partition = self._partitioner.partition(known.name, key, count, known.available)
-        return key, value, partition, timestamp_ms
-
-    def _encode(self, known: TopicInfo, arguments: Arguments, tag: object) -> Encoded:
-        """Check and encode a record, which cannot change afterwards. Any thread can call this."""
-        topic, value, key, headers, partition, timestamp_ms = arguments
-        key, value, partition, timestamp_ms = self._prepare(
-            known, value, key, partition, timestamp_ms
-        )
-        content = self._content(topic, partition, key, value, headers)
-        return make_encoded(Encoded, (timestamp_ms, content, topic, partition, tag))
-
-    def _content(
-        self,
-        topic: str,
-        partition: int | None,
-        key: bytes | None,
-        value: bytes | None,
         headers: Headers | None,
-    ) -> bytes:
-        """Encode key, value and headers; raises TypeError and MessageTooLarge."""
+        partition: int | None,
+        time_ms: int | None,
+        tag: object = None,
+        is_serialized: bool = False,
+    ) -> Checked:
+        """Serialize and check a record, which cannot change afterwards; for any thread.
+
+        The partition stays None if the sticky partitioner chooses it, when the record is added.
+        This runs for every record, so the usual one needs no further call.
+        """
+        is_plain = type(value) is bytes and (key is None or type(key) is bytes)
+        if (self._has_serializers or not is_plain) and not is_serialized:
+            key, value = self._serialize(topic, key, value)
+        if time_ms is None:
+            time_ms = math.trunc(self._wall_clock() * 1000)  # `int` takes twice as long.
+        else:
+            _check_timestamp(topic, time_ms)
+            now_ms = self._wall_clock() * 1000
+            if self._checks_timestamp_unit and looks_like_seconds(time_ms, now_ms):
+                raise _in_seconds(topic, time_ms)
+            if time_ms >= 0 and self._WARNS_OF_EXPIRY and (running := self._running):
+                running.expiry.note(known.name, now_ms - time_ms)
+        count = len(known.partitions)
+        if partition is None and not self._partitioner.is_sticky:
+            partition = self._partitioner.partition(topic, key, count, known.available)
         try:
-            pairs = header_pairs(headers) if headers else ()
-            content = encode_content(key, value, pairs)
+            encoded = encode_record_headers(header_pairs(headers)) if headers else _NO_HEADERS
         except _WRONG_TYPE as error:
             raise _wrong_type(topic, key, value, error) from error
-        if len(content) > self._small_bytes:
-            limit_bytes = self._settings.max_record_bytes
-            if record_bytes(key, value, pairs) > limit_bytes:
-                raise _too_large(topic, partition, len(key or b"") + len(value or b""), limit_bytes)
-        return content
+        data_bytes = (len(key) if key else 0) + (len(value) if value else 0)
+        size = data_bytes + len(encoded) + OVERHEAD_BYTES
+        if size > self._settings.max_record_bytes:
+            raise _too_large(topic, partition, data_bytes, self._settings.max_record_bytes)
+        return size, topic, count, partition, time_ms, key, value, encoded, tag
+
+    def _serialize(self, topic: str, key: Any, value: Any) -> tuple[bytes | None, bytes | None]:
+        """Return the key and the value as bytes; raises TypeError, or a serializer's error."""
+        if self._key_serializer is not None and key is not None:
+            key = bytes(key) if type(key) is _Serialized else self._key_serializer(key)
+        if self._value_serializer is not None and value is not None:
+            value = bytes(value) if type(value) is _Serialized else self._value_serializer(value)
+        if type(value) in PLAIN_TYPES and type(key) in PLAIN_TYPES:
+            return key, value
+        try:
+            return as_bytes(key), value_as_bytes(value)
+        except (TypeError, ValueError) as error:
+            raise _wrong_type(topic, key, value, error) from error
+
+    def _snapshot(
+        self, topic: str, value: Any, key: Any, headers: Headers | None, *rest: int | None
+    ) -> ProducerRecord:
+        key, value = self._serialize(topic, key, value)
+        try:
+            headers = header_pairs(headers) if headers else None
+        except _WRONG_TYPE as error:
+            raise _wrong_type(topic, key, value, error) from error
+        if self._key_serializer is not None and key is not None:
+            key = _Serialized(key)
+        if self._value_serializer is not None and value is not None:
+            value = _Serialized(value)
+        return ProducerRecord(topic, value, key, headers, *rest)
+
+    def _is_plain(self, records: Iterable[Arguments]) -> TypeGuard[Table]:
+        """Return whether this is a table in which no record needs a call, or raises an error."""
+        return (
+            isinstance(records, Table)
+            and not self._has_serializers
+            and (self._partitioner.is_sticky or records.partition is not None)
+            and 0 < records.largest_bytes <= self._settings.max_record_bytes
+        )
 
     async def _send_all(
-        self, records: Iterable[Arguments], on_span: OnSpan, turn: Turn = AT_ONCE
+        self, records: Iterable[Arguments], on_span: OnSpan, place: Place | None = None
     ) -> None:
-        """Append records in chunks of about one batch; their tags count from 0."""
-        topics, settings = self._require_accepting().topics, self._settings
-        chunk_bytes = min(settings.batch_size_bytes, BATCH_SIZE_BYTES)
-        chunk_bytes = min(chunk_bytes, settings.buffer_memory_bytes // 8)
-        chunk: list[Encoded] = []
-        size_bytes = 0
+        """Append records in chunks; their tags count from 0."""
+        if not self._is_plain(records):
+            await self._send_each(records, on_span, place)
+            return
+        for numbers in records.chunks(self._chunk_bytes):
+            if numbers.start:
+                await sleep(0)  # Otherwise the buffer would be full before the sender runs.
+            known = await self._topic_for(records.topic, records.partition)
+            chunk = records.columns(numbers, len(known.partitions), int(self._wall_clock() * 1000))
+            await self._append_all(chunk, on_span, place)
+
+    async def _send_each(
+        self, records: Iterable[Arguments], on_span: OnSpan, place: Place | None
+    ) -> None:
+        """Check one record after the other; before an error, append the earlier ones."""
+        running, size_bytes = self._require_accepting(), 0
+        chunk: list[Any] = []
         try:
-            for number, record in enumerate(records):
-                topic, _, _, _, partition, _ = record
-                known = topics.get(topic)
-                if known is None or not (partition is None or _has_partition(known, partition)):
-                    known = await self._topic_for(topic, partition)
-                chunk.append(encoded := self._encode(known, record, number))
-                size_bytes += len(encoded.content) + PLACE_BYTES
-                if size_bytes >= chunk_bytes:
+            for number, (topic, value, key, headers, partition, time_ms) in enumerate(records):
+                known = running.topic(topic, partition) or await self._topic_for(topic, partition)
+                checked = self._check(known, topic, value, key, headers, partition, time_ms, number)
+                chunk += checked
+                size_bytes += checked[0]
+                if size_bytes >= self._chunk_bytes:
                     full, chunk, size_bytes = chunk, [], 0
-                    await self._append_all(full, on_span, turn)
-                    await sleep(0)  # Otherwise the buffer would be full before the sender runs.
+                    await self._append_all(Columns.of(full), on_span, place)
+                    await sleep(0)
         except Exception:
             if chunk:
-                await self._append_all(chunk, on_span, turn)
+                await self._append_all(Columns.of(chunk), on_span, place)
             raise
         if chunk:
-            await self._append_all(chunk, on_span, turn)
+            await self._append_all(Columns.of(chunk), on_span, place)
 
-    async def _append_all(self, records: list[Encoded], on_span: OnSpan, turn: Turn) -> None:
+    async def _append_all(self, records: Columns, on_span: OnSpan, place: Place | None) -> None:
         """Append records when there is memory for all of them; raises KafkaTimeout."""
-        running = self._require_accepting()
-        append = partial(running.append_all, records, on_span)
-        size_bytes = room_for(records)
-        if not await running.sender.append_in_turn(size_bytes, append, self._max_block_ms, turn):
-            if turn.is_outlived(self._require_accepting().sender.transaction_count):
+        running, task = self._require_accepting(), current_task()
+
+        def note(span: Span) -> None:
+            span.batch.note_sender(task)
+            on_span(span)
+
+        append = partial(running.append_all, records, note)
+        size_bytes = sum(records.sizes)
+        if not await running.sender.append_in_turn(size_bytes, append, self._max_block_ms, place):
+            transaction_count = self._require_accepting().sender.transaction_count
+            if place is not None and place.transaction_count != transaction_count:
                 raise KafkaError.of(
                     ErrorCode.INVALID_TXN_STATE,
                     "the transaction ended while this call was waiting, so its records are left "
@@ -752,11 +766,11 @@ class Producer(Client["Running"], Generic[Key, Value]):
             raise KafkaTimeout(
                 f"the buffer of {limit_bytes} bytes was full for {self._max_block_ms} ms: the "
                 f"brokers are slow or unreachable; see buffer_memory_bytes and max_block_ms"
-                f"{_last_error(running)}"
+                f"{running.last_error()}"
             )
 
     async def _append_one(
-        self, record: Encoded, on_span: OnSpan | None = None, turn: Turn = AT_ONCE
+        self, record: Checked, on_span: OnSpan | None = None, place: Place | None = None
     ) -> Span:
         """Append one record when there is memory for it; raises KafkaTimeout."""
         spans: list[Span] = []
@@ -767,7 +781,7 @@ class Producer(Client["Running"], Generic[Key, Value]):
                 on_span(span)
 
         try:
-            await self._append_all([record], note, turn)
+            await self._append_all(Columns.of(record), note, place)
         except asyncio.CancelledError:
             for span in spans:
                 span.delivery().cancel()  # The program does not get it, so it cannot check it.
@@ -781,42 +795,30 @@ class Producer(Client["Running"], Generic[Key, Value]):
         now_s = self._wall_clock()
         return delay_steps.due_time_ms(delay_s, at, now_s), int(now_s * 1000)
 
-    async def _topics_for_later(
-        self, topic: str, partition: int | None
-    ) -> tuple[TopicInfo, DelayTopic]:
-        """Return the topic of a delayed record, and its delay topic."""
-        known = await self._topic_for(topic, partition)
+    async def _delay_topic_for(self, topic: str, partition: int | None) -> DelayTopic:
+        """Return the delay topic of a topic. Preparing it may create that topic again."""
+        await self._topic_for(topic, partition)
         delay_topics = self._require_accepting().delay_topics
-        if (waits_in := delay_topics.find(topic)) is None:
-            waits_in = await delay_topics.prepare(topic, self._max_block_ms)
-            known = await self._topic_for(topic, partition)  # It may be a new topic by now.
-        return known, waits_in
+        return delay_topics.find(topic) or await delay_topics.prepare(topic, self._max_block_ms)
 
-    def _encode_later(
-        self,
-        waits_in: DelayTopic,
-        times_ms: tuple[int, int],
-        known: TopicInfo,
-        arguments: Arguments,
-        tag: object,
-    ) -> Encoded:
-        """Like `_encode`, for a delay topic; `times_ms` is the result of `_due_time`."""
-        (topic, value, key, headers, partition, _), (due_ms, now_ms) = arguments, times_ms
-        key, value, partition, _ = self._prepare(known, value, key, partition, now_ms)
-        key, value = _as_bytes(topic, key, value)
+    def _check_later(
+        self, waits_in: DelayTopic, times_ms: tuple[int, int], known: TopicInfo, *arguments: Any
+    ) -> Checked:
+        """Like `_check`, for a delay topic; `times_ms` is the result of `_due_time`."""
+        (topic, value, key, headers, partition, _, tag), (due_ms, now_ms) = arguments, times_ms
+        key, value = self._serialize(topic, key, value)
         if partition is None:
             count = len(known.partitions)
             partition = self._partitioner.partition(topic, key, count, known.available)
         try:
-            job = delay_steps.DelayedRecord(
+            delayed = delay_steps.DelayedRecord(
                 topic, partition, key, value, header_pairs(headers or ()), due_ms
             )
-            waits_in.check_size(job, self._settings.compression)
-            step, pairs = delay_steps.enter_step(job, now_ms)
+            waits_in.check_size(delayed, self._settings.compression)
+            step, pairs = delay_steps.enter_step(delayed, now_ms)
         except _WRONG_TYPE as error:
             raise _wrong_type(topic, key, value, error) from error
-        content = self._content(waits_in.name, step, key, value, pairs)
-        return Encoded(now_ms, content, waits_in.name, step, tag)
+        return self._check(known, waits_in.name, value, key, pairs, step, now_ms, tag, True)
 
 
 async def send_records(producer: Producer, records: Iterable[Arguments], on_span: OnSpan) -> None:
@@ -829,59 +831,20 @@ async def send_records(producer: Producer, records: Iterable[Arguments], on_span
     await producer._send_all(records, on_span)  # pyright: ignore[reportPrivateUsage]
 
 
-def many_arguments(
-    topic: str, values: Iterable[Any], key: Any, partition: int | None, keys: Iterable[Any] | None
-) -> Iterable[Arguments]:
-    """Return the arguments of `send` for those of `send_many`; raises ValueError or TypeError."""
-    if isinstance(values, str | bytes | Mapping):  # A serializer would accept its parts.
-        raise TypeError("send_many needs a list of values: for one string or dict, use send")
-    if keys is None:
-        pairs = zip(values, repeat(key))
-    elif key is not None:
-        raise ValueError("pass key for all records, or keys with one for each, but not both")
-    else:
-        # The keys are read first. If they share an iterator with the values, that gives an error,
-        # and not keys with the values of other records.
-        pairs = _with_keys(values, [*keys] if isinstance(keys, Sized) else [*map(_copy_of, keys)])
-    return ((topic, value, key, None, partition, None) for value, key in pairs)
+class _Serialized(bytes):
+    """A key or value that the producer's serializer has returned, and must not get again."""
 
 
-def _with_keys(values: Iterable[Any], keys: list[Any]) -> Iterator[tuple[Any, Any]]:
-    """Yield each value with its key; raises ValueError as soon as their numbers differ."""
-    if isinstance(values, Sized) and len(values) != len(keys):
-        raise ValueError(f"send_many has got {len(keys)} keys for {len(values)} values")
-    count = 0
-    for count, value in enumerate(values, 1):
-        if count > len(keys):
-            raise ValueError(f"send_many has got {len(keys)} keys for more values than that")
-        yield value, keys[count - 1]
-    if count < len(keys):
-        raise ValueError(f"send_many has got {len(keys)} keys for {count} values")
+def snapshot_of(producer: Producer, record: ProducerRecord) -> ProducerRecord:
+    """Return a serialized copy of a record, which this producer can send later.
 
-
-def _copy_of(key: Any) -> Any:
-    """Return a key that stays as it is, even if its generator reuses the object."""
-    return key.tobytes() if isinstance(key, memoryview) else copy.deepcopy(key)
+    Raises TypeError, or a serializer's error.
+    """
+    return producer._snapshot(*record)  # pyright: ignore[reportPrivateUsage]
 
 
 class Running:
     """The parts of a started producer, with direct references to what send() needs."""
-
-    __slots__ = (
-        "accumulator",
-        "append",
-        "bulk",
-        "delay_topics",
-        "lines",
-        "network",
-        "now_ms",
-        "partitioner",
-        "raises_unseen",
-        "sender",
-        "side_topics",
-        "topics",
-        "waiting",
-    )
 
     def __init__(
         self, network: Network, accumulator: Accumulator, sender: Sender, partitioner: Partitioner
@@ -892,15 +855,41 @@ class Running:
         self.partitioner = partitioner
         self.raises_unseen: bool | None = None
         self.topics: dict[str, TopicInfo] = network.metadata.topics
-        self.append = accumulator.append
         self.waiting = sender.waiting
         self.lines: Lines = {}
-        self.now_ms = partial(_now_in_loop_ms, network)
-        self.side_topics = SideTopics(network, partial(_has_records_for, accumulator))
+        self.now_ms = self._now_ms
+        self.side_topics = SideTopics(network, self._has_records_for)
         self.delay_topics = DelayTopics(network, self.side_topics)
+        self.expiry = ExpiryWarnings(network, partial(_configs_of, network))
         self.bulk = BulkAppender(accumulator, partitioner, self.topics, self.now_ms)
 
-    def append_all(self, records: list[Encoded], on_span: OnSpan) -> None:
+    def topic(self, name: str, partition: int | None) -> TopicInfo | None:
+        """Return a record's topic, in any thread; None if it takes a look-up, or is refused."""
+        known = self.topics.get(name)
+        if known is None or self.sender.refusal is not None:
+            return None
+        return known if partition is None or _has_partition(known, partition) else None
+
+    def _now_ms(self) -> int:
+        """Return the time for a new batch; raises ClientNotRunning in another event loop.
+
+        A check for each record would take a large part of the time of `send`.
+        """
+        require_loop(self.network.loop)
+        return self.network.now_ms()
+
+    def last_error(self) -> str:
+        """Return the last error of an unfinished batch, as the end of a timeout message."""
+        errors = map(self.sender.last_error, self.accumulator.batches())
+        return next((f"; {error}" for error in errors if error is not None), "")
+
+    async def raise_unseen(self, caller: object = None) -> None:
+        """Raise the error of a record that the program, or this task or thread, has not seen."""
+        if self.sender.unseen_errors.has_batches:
+            await sleep(0)  # The callbacks of the last records may still check their results.
+        self.sender.unseen_errors.raise_first(caller)
+
+    def append_all(self, records: Columns, on_span: OnSpan) -> None:
         """Append records for which there is room."""
         for span in self.bulk.append(records):
             on_span(span)
@@ -915,6 +904,9 @@ class Running:
             if span.result == BATCH_FULL:
                 self.partitioner.batch_full(topic)
 
+    def _has_records_for(self, topic: str) -> bool:
+        return any(batch.topic == topic for batch in self.accumulator.batches())
+
 
 async def _let_sender_run(delivery: Delivery) -> None:
     """Yield after a full batch, since a loop of sends would fill the buffer first."""
@@ -925,23 +917,9 @@ async def _let_sender_run(delivery: Delivery) -> None:
         raise
 
 
-def _has_records_for(accumulator: Accumulator, topic: str) -> bool:
-    return any(batch.topic == topic for batch in accumulator.batches())
-
-
-def _now_in_loop_ms(network: Network) -> int:
-    """Return the time for a new batch; raises ClientNotRunning in another event loop.
-
-    A check for each record would take a large part of the time of `send`.
-    """
-    require_loop(network.loop)
-    return network.now_ms()
-
-
-def _last_error(running: Running) -> str:
-    """Return the last error of an unfinished batch, as the end of a timeout message."""
-    errors = map(running.sender.last_error, running.accumulator.batches())
-    return next((f"; {error}" for error in errors if error is not None), "")
+async def _configs_of(network: Network, topic: str) -> Configs:
+    [entries] = await configs_of(network, [topic], network.settings.request_timeout_ms)
+    return {name: each.value for name, each in entries.items()}
 
 
 def _acks(acks: Acks) -> int:
@@ -958,14 +936,6 @@ def _compression(name: CompressionName | None) -> int:
     except KeyError:
         names = ", ".join(each.name for each in CompressionType)
         raise ValueError(f"compression_type must be one of {names}, not {name!r}") from None
-
-
-def _as_bytes(topic: str, key: Any, value: Any) -> tuple[bytes | None, bytes | None]:
-    """Convert a key and a value that may be any buffers; raises TypeError."""
-    try:
-        return as_bytes(key), value_as_bytes(value)
-    except (TypeError, ValueError) as error:
-        raise _wrong_type(topic, key, value, error) from error
 
 
 def _check_topic(topic: Any) -> None:
@@ -988,6 +958,14 @@ def _check_timestamp(topic: str, timestamp_ms: Any) -> None:
     if not NO_TIMESTAMP <= timestamp_ms <= MAX_TIMESTAMP_MS:
         limits = f"0 to {MAX_TIMESTAMP_MS}, in ms since 1970"
         raise ValueError(f"timestamp_ms for topic {topic} must be {limits}, not {timestamp_ms}")
+
+
+def _in_seconds(topic: str, timestamp_ms: int) -> ValueError:
+    return ValueError(
+        f"timestamp_ms={timestamp_ms} for topic {topic} looks like seconds. As milliseconds it is "
+        "in 1970, so retention may delete the record at once: multiply it by 1000. To copy records "
+        "that have such timestamps, create the Producer with check_timestamp_unit=False"
+    )
 
 
 def _too_large(topic: str, partition: int | None, size_bytes: int, limit_bytes: int) -> KafkaError:

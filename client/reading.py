@@ -41,7 +41,7 @@ class Reader(FiniteConsumer):
     def __init__(self, *, expects_deletions: bool = False, **options: Any) -> None:
         """`options` name the cluster and the client.
 
-        Set `expects_deletions` to look at jobs while workers delete those that they are done with.
+        Set `expects_deletions` to read while workers delete the records that they are done with.
         The reader then does not warn of records that were deleted before it reached them.
         """
         super().__init__(

@@ -1,11 +1,13 @@
 """The records that consumers return and workers write, and their positions. PURE."""
 
+import reprlib
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final, Generic, NamedTuple, Self, TypeVar
 
 from ..protocol.records import RecordHeader
 
 # With these defaults, a program that names no types is checked as if the classes were not generic.
+# With type parameters, type checkers would infer that records and consumers are invariant.
 Key = TypeVar("Key", covariant=True, default=Any)
 Value = TypeVar("Value", covariant=True, default=Any)
 
@@ -13,11 +15,11 @@ _NONE: Any = None
 CREATE_TIME: Final = 0
 LOG_APPEND_TIME: Final = 1
 FINISHED_PREFIX: Final = "minikafka.finished."
-"""Begins the metadata in which a worker lists finished records (work/partitions/finished)."""
+"""Begins the metadata in which a worker lists finished records (worker/partitions/finished)."""
 
 
 class RecordMetadata(NamedTuple):
-    """The position of a written record; `offset` is -1 with acks 0, when brokers do not respond."""
+    """The position of a written record; with `acks=0`, `offset` is -1."""
 
     topic: str
     partition: int
@@ -26,7 +28,7 @@ class RecordMetadata(NamedTuple):
 
 
 class OffsetAndMetadata(NamedTuple):
-    """A committed offset, that of the next record to read; leader epoch -1 if it is unknown."""
+    """A committed offset: that of the next record to read. `leader_epoch` is -1 if unknown."""
 
     offset: int
     metadata: str = ""
@@ -68,7 +70,7 @@ class ShareRecord(ConsumerRecord[Key, Value]):
 
     delivery_count: int = 0
     topic_id: bytes = b""
-    """A topic that is created again has another id, and other records at the same offsets."""
+    """Distinguishes the topic from a deleted topic with the same name."""
 
     @classmethod
     def of(cls, fields: Iterable[Any], delivery_count: int, topic_id: bytes) -> Self:
@@ -76,3 +78,24 @@ class ShareRecord(ConsumerRecord[Key, Value]):
         record = cls._make(fields)
         record.delivery_count, record.topic_id = delivery_count, topic_id
         return record
+
+
+type Records = ConsumerRecord | Iterable[ConsumerRecord] | Mapping[Any, Sequence[ConsumerRecord]]
+"""A record, a list of records, or the result of `getmany`."""
+
+
+def records_in(records: Records) -> list[ConsumerRecord]:
+    """Return the records as a new list; raises TypeError for anything else."""
+    given: Any = records
+    if isinstance(records, ConsumerRecord):
+        return [given]
+    parts: Iterable[Any] = given.values() if isinstance(records, Mapping) else [given]
+    found: list[Any] = []
+    for part in parts:
+        found += part if hasattr(part, "__iter__") and not isinstance(part, str | bytes) else [part]
+    if not all(issubclass(kind, ConsumerRecord) for kind in set(map(type, found))):
+        raise TypeError(
+            "expected a record, a list of records, or the result of getmany(), not "
+            f"{reprlib.repr(given)}"
+        )
+    return found

@@ -5,12 +5,8 @@
     msgpack    the same, and bytes               smaller, and faster in both directions
 
 A serializer is any function from a value to bytes, and a deserializer any function from bytes to a
-value. The client does not call them for None: it sends a record without key or value (in a
-compacted topic, a tombstone). So the JSON value `null` cannot be sent on its own.
-
-Serializers raise TypeError for a value that they do not support, with a list of supported types.
-Deserializers raise ValueError; the consumer adds the position of the record, and stays at this
-record until the program seeks past it.
+value. The client does not call them for None, which stands for a missing key or value. So the JSON
+value `null` cannot be sent on its own.
 """
 
 import json
@@ -19,7 +15,7 @@ from typing import TYPE_CHECKING, Any, cast, overload
 
 import msgpack
 
-from .conversion import Conversion, Reading
+from ..typed_values.conversion import Conversion, Reading
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -83,9 +79,10 @@ def json_serializer_for[T](kind: "TypeForm[T]", /) -> Callable[[T], bytes]: ...
 def json_serializer_for(kind: Any, /) -> Callable[[Any], bytes]:
     """Return a serializer that writes values of a type as JSON.
 
-    The type is any that pydantic knows, such as a dataclass, a model or `list[UUID]`; others raise
-    TypeError. The serializer raises TypeError, and names the field, unless `json_deserializer_for`
-    would return an equal value. A `datetime` keeps its instant and its offset, but not its zone.
+    The type can be any that pydantic supports, such as a dataclass, a model or `list[UUID]`. The
+    serializer raises TypeError for a value that would not be read back equal. A `datetime` keeps
+    its UTC offset, but loses its time zone. A named tuple is written as a list, so add new fields
+    only at its end.
     """
     encode = _conversion_of(kind).encode
 
@@ -100,7 +97,7 @@ def json_deserializer_for[T](kind: type[T], /) -> Callable[[bytes], T]: ...
 @overload
 def json_deserializer_for[T](kind: "TypeForm[T]", /) -> Callable[[bytes], T]: ...
 def json_deserializer_for(kind: Any, /) -> Callable[[bytes], Any]:
-    """Return a deserializer that reads JSON as a value of a type, as `json_serializer_for` takes.
+    """Return a deserializer that reads JSON as a value of a type; see `json_serializer_for`.
 
     It validates each record, and raises ValueError with the first field that does not fit.
     """

@@ -25,7 +25,7 @@ class MinikafkaConfig(AppConfig):
         FINDERS.add(_queues_named)
 
 
-def _queues_named(name: str) -> "list[Queue]":
+def _queues_named(name: str) -> list[Queue]:
     """Return the default backend's queue with this name, or else those of the other backends."""
     from .backend import KafkaBackend  # Imported on use, because Django loads this module first.
     from .framework import task_backends

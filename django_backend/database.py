@@ -3,20 +3,20 @@
 import re
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from django.apps import apps
+from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, DatabaseError, connections, transaction
 from django.db.backends.base.base import BaseDatabaseWrapper
 
 from ..hosting.shell_command import shell_command
 from ..tasks.outbox.connection_thread import current_connection_thread
-from ..tasks.outbox.database import MYSQL, TABLE, Database, Execute, Result, first_value
+from ..tasks.outbox.database import MYSQL, SQLITE, TABLE, Database, Execute, Result, first_value
 
 _PARAMETER: Final = re.compile(r"(?<=[ (]):(\w+)")
 
-T = TypeVar("T")
 
 _kept: Final = set[BaseDatabaseWrapper]()
 """The connections of sweepers. If a forked child freed one, mysqlclient would end its session."""
@@ -67,6 +67,19 @@ class DjangoDatabase(Database):
             f"that database, add {other!r} to the option independent_databases of "
             f"TASKS[{self.backend!r}]"
         )
+
+    def require_fit_for_events(self) -> None:
+        """Raise ImproperlyConfigured for SQLite with deferred transactions, as by default.
+
+        One that has read fails at once if it then wants to write while the relay does.
+        """
+        mode = connections[self._alias].settings_dict["OPTIONS"].get("transaction_mode") or ""
+        if self.vendor == SQLITE and mode.upper() not in ("IMMEDIATE", "EXCLUSIVE"):
+            raise ImproperlyConfigured(
+                f'events on SQLite need "OPTIONS": {{"transaction_mode": "IMMEDIATE"}} in '
+                f"DATABASES[{self._alias!r}], or the relay can make your transactions fail with "
+                '"database is locked"'
+            )
 
     def add(self, row: Mapping[str, Any]) -> int:
         """Insert a row in the current transaction, and return its key.
@@ -137,7 +150,7 @@ class DjangoDatabase(Database):
             result = self._execute(partial(_execute, cursor), insert, **row)
         return first_value(result) if result.rows else cursor.lastrowid
 
-    def _transact(self, work: Callable[[Execute], T]) -> T:
+    def _transact[T](self, work: Callable[[Execute], T]) -> T:
         connection = self._connection()
         with connection.cursor() as cursor:
             execute = partial(_execute, cursor)

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any, Final, cast
 
 from ..tasks.definitions import Definitions
-from ..tasks.hooks import ANY_TASK, H, add_hook
+from ..tasks.hooks import ANY_TASK, Hook, add_hook
 from .backend import TASK_HOOKS, KafkaBackend, hooks_of
 from .framework import base, task_backends
 
@@ -13,7 +13,7 @@ _DEFINITIONS: Final = defaultdict[tuple[str, str] | None, Definitions](Definitio
 """By backend and queue, and under None for the hooks of tasks."""
 
 
-def on_dead(
+def on_dead[H: Hook](
     task: "base.Task[..., Any] | None" = None,
     *,
     queue_name: str | None = None,

@@ -25,7 +25,7 @@ from django.db import connections, reset_queries
 from django.urls import get_script_prefix, get_urlconf, set_script_prefix, set_urlconf
 from django.utils import timezone, translation
 
-from ..client.work.calls import HANDLER_THREADS
+from ..worker.calls import HANDLER_THREADS
 from .event_loop import using_shared_loop
 from .framework import task_backends
 

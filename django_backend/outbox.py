@@ -30,13 +30,15 @@ def publish(
 
     Raises TypeError unless key, value and the values of headers are bytes or None; ValueError for
     an invalid topic name, a header `id`, or more than 1 MB; TransactionManagementError during a
-    transaction of another database; and ImproperlyConfigured.
+    transaction of another database; and ImproperlyConfigured, as for SQLite without the option
+    `transaction_mode` IMMEDIATE or EXCLUSIVE.
     """
     if not isinstance(found := task_backends[backend], KafkaBackend):
         raise ImproperlyConfigured(
             f"events need a KafkaBackend, and TASKS[{backend!r}] is none: name one with backend="
         )
     service = found.outbox_service()
+    service.database.require_fit_for_events()
     event = service.new_event(topic, value, key, headers)
     service.database.add(event.row())
     return event.id

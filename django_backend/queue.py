@@ -18,27 +18,17 @@ from django.utils.module_loading import import_string
 from ..client.options.config import parse_servers
 from ..client.options.durations import in_seconds
 from ..client.record import ConsumerRecord
-from ..client.work.calls import finish, is_unfinished
-from ..client.work.failure_report import drop_outer_frames
-from ..client.work.handler import (
-    Pause,
-    Postpone,
-    Retry,
-    current_attempt,
-    decision_of,
-)
-from ..client.work.lifespan_state import WATCH, attach_state
-from ..client.work.real_time import monotonic_s
-from ..client.work.service import default_client_id
-from ..client.work.stacks import Latest
+from ..hosting.failure_report import drop_outer_frames
+from ..hosting.real_time import monotonic_s
 from ..tasks.blocked_loop import runs_alone
 from ..tasks.calling import UnknownTask, call_task
 from ..tasks.cluster import Overrides
 from ..tasks.formats import instructions
 from ..tasks.formats.attempts import unknown_count_of, was_postponed
 from ..tasks.hooks import hook_arguments
+from ..tasks.interrupted_jobs import outcome_of
 from ..tasks.job import Job
-from ..tasks.kit_brokers import are_kit_brokers
+from ..tasks.kit_brokers import are_kit_brokers, is_django_test, pass_on_django_test
 from ..tasks.known_queues import DECLARED
 from ..tasks.lifespan import Lifespan, in_lifespan
 from ..tasks.limits import Limits
@@ -47,6 +37,17 @@ from ..tasks.outbox.store import Entry
 from ..tasks.queue import Queue
 from ..tasks.task import Task
 from ..tasks.worker.tries import tries_after
+from ..worker.calls import finish, is_unfinished
+from ..worker.handler import (
+    Pause,
+    Postpone,
+    Retry,
+    current_attempt,
+    decision_of,
+)
+from ..worker.lifespan_state import WATCH, attach_state
+from ..worker.service import default_client_id
+from ..worker.stacks import Latest
 from .database import DjangoDatabase
 from .event_loop import shared_loop
 from .failure_log import reporting_failure
@@ -89,6 +90,7 @@ class DjangoQueue(Queue):
         self.imports = list(imports)
         self._backend = backend
         self._send_in_tests = send_in_tests
+        pass_on_django_test()
         self._relay = self._own_relay = Relay(
             name, self.database, self._relay_sender, self.may_send
         )
@@ -163,7 +165,7 @@ class DjangoQueue(Queue):
 
     def may_send(self) -> bool:
         """Keep the jobs of tests from real workers, as Django does with their mails."""
-        if self._send_in_tests or Overrides.for_all is not None or not _is_testing():
+        if self._send_in_tests or Overrides.for_all is not None or not is_django_test():
             return True
         return are_kit_brokers(parse_servers(self._cluster.servers))
 
@@ -246,7 +248,7 @@ def _outcome_of(error: BaseException, began_s: float) -> BaseException:
     # The lifespan may end while the signal is sent. The worker must not excuse the failure then,
     # because Django would report the end of the job twice.
     state = watch.state
-    return state.outcome_of(attach_state(error, state), began_s, is_repeat=_WAS_POSTPONED.get())
+    return outcome_of(attach_state(error, state), state, began_s, is_repeat=_WAS_POSTPONED.get())
 
 
 def _task_error(error: BaseException) -> base.TaskError:
@@ -271,11 +273,6 @@ def _declared(path: str) -> "base.Task[..., Any] | None":
 def _by_path(path: str) -> Lifespan:
     """Import a lifespan only when it is needed, because its module may define tasks."""
     return lambda: import_string(path)()
-
-
-def _is_testing() -> bool:
-    """Return whether a test runner has called `setup_test_environment`, as pytest-django does."""
-    return hasattr(getattr(sys.modules.get("django.test.utils"), "_TestState", None), "saved_data")
 
 
 def _like(now: datetime, time: datetime | None) -> datetime | None:

@@ -18,7 +18,7 @@ from .finding import Finding
 from .group_value import NO_OFFSET, assigned_keys, fields_of, offsets_of
 from .operation import NEVER, Key, Operation, Process
 
-_Newest = tuple[Operation, int]
+type _Newest = tuple[Operation, int]
 """A commit and its offset."""
 
 

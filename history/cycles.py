@@ -16,7 +16,7 @@ from .evidence import Evidence
 from .finding import Finding
 from .operation import Operation
 
-Graph = dict[int, list[int]]
+type Graph = dict[int, list[int]]
 """From each transaction to those that read its records, by index in the history."""
 
 

@@ -34,7 +34,7 @@ FUNCTIONS: Final = frozenset(
 _REQUIRED: Final = ("i", "proc", "type", "f", "ts_mono")
 _KNOWN: Final = frozenset({*_REQUIRED, "value", "rebalanced_keys", "error"})
 
-Process = int | str
+type Process = int | str
 
 
 class MalformedHistory(ValueError):

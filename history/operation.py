@@ -37,10 +37,10 @@ from .group_value import assigned_keys, check_value
 NEVER: Final = 1 << 62
 """The end line of an operation that does not end."""
 
-Key = str
+type Key = str
 """A partition, written as TOPIC-PARTITION; other names are accepted too."""
-Value = int | str
-Read = tuple[int | None, Value]
+type Value = int | str
+type Read = tuple[int | None, Value]
 """Offset and value; the offset is None if the client does not know it."""
 _RECORDS: Final = frozenset({SEND, POLL, TXN})
 _MICRO: Final = {SEND: frozenset({SEND}), POLL: frozenset({POLL}), TXN: frozenset({SEND, POLL})}

@@ -12,7 +12,7 @@ returns it if it loses the leadership after the append, while it waits for its f
 from collections.abc import Iterable
 from typing import Final, Literal
 
-OperationOutcome = Literal["ok", "fail", "info"]
+type OperationOutcome = Literal["ok", "fail", "info"]
 
 REFUSED: Final = frozenset(
     {

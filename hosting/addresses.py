@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from ipaddress import IPv4Address, IPv6Address
 
-Address = tuple[str, int]
+Address = tuple[str, int]  # No `type` statement, because metadata records evaluate it.
 
 EVERY_INTERFACE = ("0.0.0.0", "::")
 IPV4_LOOPBACK = "127.0.0.1"
@@ -56,7 +56,7 @@ def is_name(host: str) -> bool:
     return False
 
 
-def _parse_ip(host: str) -> "IPv4Address | IPv6Address":
+def _parse_ip(host: str) -> IPv4Address | IPv6Address:
     from ipaddress import ip_address  # Imported on use: most nodes listen on a loopback address.
 
     return ip_address(host)

@@ -106,7 +106,7 @@ class HttpServer(ABC):
         self._listeners.append(await asyncio.start_server(self._accept, host, port, limit=limit))
         return self._listeners[-1].sockets[0].getsockname()[:2]
 
-    async def serve_socket(self, listening: "socket", tls: "SSLContext | None" = None) -> None:
+    async def serve_socket(self, listening: socket, tls: SSLContext | None = None) -> None:
         """Start to accept the connections of a socket that listens already."""
         listener = await asyncio.start_server(
             self._accept, sock=listening, ssl=tls, limit=self._limits.head_bytes

@@ -14,7 +14,7 @@ _POWERSHELL_QUOTES = frozenset("\u2018\u2019\u201a\u201b")
 """In PowerShell, these can end an argument although it is in single quotes."""
 _WITH_OPTION = (ResourceType.TOPIC, ResourceType.GROUP, ResourceType.TRANSACTIONAL_ID)
 
-Grant = Sequence[str]
+type Grant = Sequence[str]
 """The arguments of one `minikafka acl add`, without those for the user."""
 
 

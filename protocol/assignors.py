@@ -67,7 +67,7 @@ NO_GENERATION: Final = -1
 
 _GENERATION: Final = Struct(">i")  # all that a cooperative-sticky member adds to its subscription
 
-Assignment = dict[str, list[TopicPartition]]
+type Assignment = dict[str, list[TopicPartition]]
 """The partitions of each member, in order."""
 
 
@@ -317,10 +317,10 @@ def _wants(members: Mapping[str, MemberSubscription]) -> dict[str, frozenset[str
     }
 
 
-_Share = dict[int, list[TopicPartition]]
+type _Share = dict[int, list[TopicPartition]]
 """A member's partitions by the index of their pool; the last one of each pool moves first."""
 
-_Step = tuple[int, int]
+type _Step = tuple[int, int]
 """The member that a partition comes from, and the index of its pool."""
 
 _BY_INDEX: Final = attrgetter("partition", "topic")

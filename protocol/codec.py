@@ -168,7 +168,7 @@ def _element_encoder_of(cls: type, element: type, version: int) -> Encoder:
     return _compile(cls, version, "encode", element)
 
 
-def _compile(cls: type, version: int, function: "Function", part: type | None = None) -> Any:
+def _compile(cls: type, version: int, function: Function, part: type | None = None) -> Any:
     from .compiler import generate
 
     schema = schema_of(cls)

@@ -31,7 +31,7 @@ from .lazy_dataclass import dataclass
 from .primitives import BYTES, STRING, Fixed, Variable
 from .schema import Array, FieldDeclaration, FieldType, Schema, Versions, schema_of
 
-Function = Literal["encode", "encode_in_steps", "decode"]
+type Function = Literal["encode", "encode_in_steps", "decode"]
 
 _NEVER = Versions.parse("none")
 

@@ -200,8 +200,8 @@ class Movements:
     leader_epoch: int
     in_sync_replicas: tuple[int, ...]
     movements: tuple[Movement, ...]
-    log_start_offset: int = later_field(0)
-    epochs: tuple[tuple[int, int], ...] = later_field(())
+    log_start_offset: int = 0
+    epochs: tuple[tuple[int, int], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

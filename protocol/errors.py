@@ -249,7 +249,7 @@ class KafkaError(Exception):
 
     code: ErrorCode = ErrorCode.UNKNOWN_SERVER_ERROR
     seek_to: tuple[tuple[str, int], int] | None = None
-    """If records are unreadable: the arguments of `Consumer.seek` that continue after them."""
+    """For unreadable records, the arguments of `Consumer.seek` that skip them."""
 
     def __init__(self, message: str | None = None) -> None:
         """`message` replaces the default message of the error code."""

@@ -12,15 +12,13 @@ import dataclasses
 import operator
 import reprlib
 from collections.abc import Callable
-from typing import Any, Literal, NoReturn, TypeVar, dataclass_transform
-
-T = TypeVar("T")
+from typing import Any, Literal, NoReturn, dataclass_transform
 
 _ORDER = ("__lt__", "__le__", "__gt__", "__ge__")
 
 
 @dataclass_transform(field_specifiers=(dataclasses.field,))
-def dataclass(
+def dataclass[T](
     *,
     slots: Literal[True],
     frozen: bool = False,

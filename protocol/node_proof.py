@@ -45,7 +45,7 @@ class Handshake:
     """See `channel_binding`."""
 
 
-def channel_binding(tls: "SSLObject | None") -> bytes:
+def channel_binding(tls: SSLObject | None) -> bytes:
     """Return bytes that only the two ends of a TLS connection share; none without TLS.
 
     They are the client's Finished message ("tls-unique", RFC 5929), because `ssl` cannot export

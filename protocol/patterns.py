@@ -56,8 +56,8 @@ _POSIX_CLASSES = {
     "xdigit": "09AFaf",
 }
 
-_Test = Callable[[str], bool]
-_Anchor = Callable[[str, str], bool]
+type _Test = Callable[[str], bool]
+type _Anchor = Callable[[str, str], bool]
 """Gets the characters before and after a position in the text; "" at its ends."""
 _ANCHORS: dict[str, _Anchor] = {
     r"\A": lambda before, _: not before,
@@ -152,7 +152,7 @@ def _cases() -> dict[str, str]:
     return cases
 
 
-_Link = Callable[[_State], _State]
+type _Link = Callable[[_State], _State]
 """A part of an expression: gets the state after the part, and returns the first one within it.
 
 Each call creates a state, even for a part that matches only the empty string. So MAX_STATES also

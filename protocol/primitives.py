@@ -44,7 +44,7 @@ MAX_TAGS = 64
 MAX_VARINT_BYTES = 5
 MIN_TAG_BYTES = 2
 
-Buffer = bytes | bytearray | memoryview
+type Buffer = bytes | bytearray | memoryview
 
 
 class ProtocolError(Exception):

@@ -13,8 +13,9 @@ returned whose fields do not end exactly where its length says.
 The module also exports the names of `batch`, so that callers need only one import.
 """
 
+from bisect import bisect
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import repeat
+from itertools import accumulate, repeat
 from typing import Any, Final, NamedTuple
 
 from .batch import (
@@ -54,10 +55,11 @@ __all__ = [
     "assign_offset",
     "build_batch",
     "crc_matches",
-    "encode_content",
+    "encode_contents",
     "encode_nullable",
     "encode_record_headers",
     "encode_varint",
+    "is_valid_with_keys",
     "iterate",
     "iterate_batches",
     "iterate_columns",
@@ -71,6 +73,8 @@ RecordHeader = tuple[str, bytes | None]
 NULL: Final = b"\x01"  # length -1: null
 PLACE_BYTES: Final = 21
 """The most that a record needs besides its content: for length, attributes and the two deltas."""
+_USUAL_PLACE_BYTES: Final = 6
+"""What most records need for these fields; it serves to estimate how many fit into a batch."""
 RECORDS_AT_ONCE: Final = 256
 """Number of records decoded in one run: many for speed, but few enough to limit memory."""
 
@@ -136,18 +140,7 @@ def iterate_columns(
     """
     if header is None:
         header = read_header(view)
-    if header.magic != MAGIC or header.size_bytes != len(view):
-        message = (
-            f"invalid record batch: magic {header.magic}, length {header.batch_length}, "
-            f"{len(view)} bytes"
-        )
-        raise ProtocolError(message)
-    codec, stored = header.compression, view[HEADER_BYTES:]
-    body = bytes(decompress(codec, stored, max_bytes) if codec else stored)
-    if not 0 <= header.record_count <= len(body) // MIN_RECORD_BYTES:
-        raise ProtocolError(
-            f"a record batch of {len(body)} bytes cannot contain {header.record_count} records"
-        )
+    body = _read_body(view, header, max_bytes)
     position, left, error = 0, header.record_count, None
     while left and error is None:
         count = left if left < RECORDS_AT_ONCE else RECORDS_AT_ONCE
@@ -163,6 +156,75 @@ def iterate_columns(
         raise error
     if position != len(body):
         raise ProtocolError("extra bytes follow the last record of the batch", position)
+
+
+def is_valid_with_keys(view: Buffer, header: BatchHeader, max_bytes: int) -> bool:
+    """Return whether `iterate_columns` accepts all records of a batch, and each has a key.
+
+    This only steps over the fields, which is nearly twice as fast. It does not say what is wrong,
+    but raises ProtocolError if the batch cannot be opened at all.
+    """
+    body, position = _read_body(view, header, max_bytes), 0
+    one, low, high = _ONE_BYTE, _FIRST_BYTE, _SECOND_BYTE
+    try:
+        for _ in range(header.record_count):
+            if (length := one[byte := body[position]]) >= 0:
+                position += 1
+            elif (length := low[byte] + high[body[position + 1]]) >= 0:
+                position += 2
+            else:
+                length, position = _read_varint(body, position)
+            end = position + length
+            if body[position + 1] < 0x80:  # attributes and timestamp delta
+                position += 2
+            elif body[position + 2] < 0x80:
+                position += 3
+            else:
+                _, position = _read_varint(body, position + 1)
+            if body[position] < 0x80:  # offset delta
+                position += 1
+            elif body[position + 1] < 0x80:
+                position += 2
+            else:
+                _, position = _read_varint(body, position)
+            if (length := one[body[position]]) >= 0:
+                position += 1 + length
+            else:
+                key, position = _read_bytes(body, position)
+                if key is None:
+                    return False
+            if (length := one[byte := body[position]]) >= 0:  # value
+                position += 1 + length
+            elif (length := low[byte] + high[body[position + 1]]) >= 0:
+                position += 2 + length
+            else:
+                _, position = _read_bytes(body, position)
+            if body[position] == 0:
+                position += 1
+            else:
+                _, position = _read_record_headers(body, position)
+            if position != end:
+                return False
+    except IndexError, ProtocolError:
+        return False
+    return position == len(body)
+
+
+def _read_body(view: Buffer, header: BatchHeader, max_bytes: int) -> bytes:
+    """Return the encoded records of a batch, without compression; raises ProtocolError."""
+    if header.magic != MAGIC or header.size_bytes != len(view):
+        message = (
+            f"invalid record batch: magic {header.magic}, length {header.batch_length}, "
+            f"{len(view)} bytes"
+        )
+        raise ProtocolError(message)
+    codec, stored = header.compression, view[HEADER_BYTES:]
+    body = bytes(decompress(codec, stored, max_bytes) if codec else stored)
+    if not 0 <= header.record_count <= len(body) // MIN_RECORD_BYTES:
+        raise ProtocolError(
+            f"a record batch of {len(body)} bytes cannot contain {header.record_count} records"
+        )
+    return body
 
 
 def _decode_records(
@@ -301,7 +363,9 @@ class BatchBuilder:
         "_base_timestamp",
         "_buffer",
         "_compression",
+        "_last_timestamp",
         "_max_timestamp",
+        "_start",
         "record_count",
     )
 
@@ -316,6 +380,8 @@ class BatchBuilder:
             self._attributes |= CONTROL_BIT
         self._buffer = bytearray(HEADER_BYTES)
         self._base_timestamp = self._max_timestamp = -1
+        self._last_timestamp, self._start = -1, b""
+        """The last timestamp of `append`, and the attributes and timestamp delta that it gives."""
         self.record_count = 0
 
     @property
@@ -328,22 +394,31 @@ class BatchBuilder:
         timestamp: int,
         key: bytes | None,
         value: bytes | None,
-        headers: Sequence[RecordHeader] = (),
+        headers: Sequence[RecordHeader] | bytes = b"\0",
     ) -> int:
-        """Add a record and return `size_bytes`; `timestamp` is in ms since 1970, or -1 for none."""
-        count = self.record_count
+        """Add a record and return `size_bytes`; `timestamp` is in ms since 1970, or -1 for none.
+
+        `headers` are pairs, or the result of `encode_record_headers`.
+        """
+        if not headers:
+            headers = b"\0"
+        elif not isinstance(headers, bytes):
+            headers = encode_record_headers(headers)
+        count, varint = self.record_count, _VARINTS
         if count == 0:
-            self._base_timestamp = self._max_timestamp = timestamp
-        varint = _VARINTS
+            self._base_timestamp = self._max_timestamp = self._last_timestamp = timestamp
+            self._start = b"\0\0"
+        elif timestamp != self._last_timestamp:
+            self._start = b"\0" + varint[timestamp - self._base_timestamp]
+            self._last_timestamp = timestamp
         body = b"".join(
             (
-                b"\0",  # attributes
-                varint[timestamp - self._base_timestamp],
+                self._start,
                 varint[count],
                 NULL if key is None else varint[len(key)] + key,
                 NULL if value is None else varint[len(value)],
                 value or b"",
-                encode_record_headers(headers) if headers else b"\0",
+                headers,
             )
         )
         buffer = self._buffer
@@ -354,31 +429,35 @@ class BatchBuilder:
         self.record_count = count + 1
         return len(buffer)
 
-    def extend(self, records: Sequence[Sequence[Any]], max_bytes: int) -> int:
+    def extend(self, timestamps: Sequence[int], contents: Sequence[bytes], max_bytes: int) -> int:
         """Add the first record, and further ones that fit into `max_bytes`; return how many.
 
-        Each begins with its timestamp and the result of `encode_content`.
+        `contents` are from `encode_contents`. Each step is done for all records at once.
         """
-        first_count = count = self.record_count
-        if count == 0:
-            self._base_timestamp = self._max_timestamp = records[0][0]
-        varint, buffer, max_bytes = _VARINTS, self._buffer, max_bytes - PLACE_BYTES
-        last, start = None, b""
-        for record in records:
-            content = record[1]
-            if len(buffer) + len(content) > max_bytes and count > first_count:
-                self._buffer = bytearray(buffer)  # A copy has no spare memory for growth.
-                break
-            if (timestamp := record[0]) != last:
-                last, start = timestamp, b"\0" + varint[timestamp - self._base_timestamp]
-                self._max_timestamp = max(self._max_timestamp, timestamp)
-            place = start + varint[count]
-            buffer += varint[len(place) + len(content)]
-            buffer += place
-            buffer += content
-            count += 1
-        self.record_count = count
-        return count - first_count
+        first, room = self.record_count, max_bytes - len(self._buffer)
+        if first == 0:
+            self._base_timestamp = self._max_timestamp = self._last_timestamp = timestamps[0]
+            self._start = b"\0\0"
+        sizes = [*map(len, contents)]
+        ends = [*accumulate(sizes)]
+        count = bisect(range(len(ends)), room, key=lambda n: ends[n] + _USUAL_PLACE_BYTES * n) or 1
+        timestamps, deltas = timestamps[:count], [*map(_varint, range(first, first + count))]
+        start_of = {each: b"\0" + _VARINTS[each - self._base_timestamp] for each in set(timestamps)}
+        starts = [*map(start_of.__getitem__, timestamps)]
+        lengths = [len(a) + len(b) + n for a, b, n in zip(starts, deltas, sizes, strict=False)]
+        parts = [b""] * (4 * count)
+        parts[0::4], parts[1::4] = map(_varint, lengths), starts
+        parts[2::4], parts[3::4] = deltas, contents[:count]
+        data = b"".join(parts)
+        size_bytes = len(data)
+        while size_bytes > room and count > 1:
+            count -= 1
+            size_bytes -= len(parts[4 * count]) + lengths[count]
+        self._buffer += memoryview(data)[:size_bytes]
+        latest = max(start_of if count == len(timestamps) else timestamps[:count])
+        self._max_timestamp = max(self._max_timestamp, latest)
+        self.record_count += count
+        return count
 
     def build(
         self,
@@ -447,6 +526,8 @@ class _Varints(dict[int, bytes]):
 
 
 _VARINTS: Final = _Varints()
+_varint: Final = _VARINTS.__getitem__
+"""For `map`; in Python code, a subscript is faster."""
 
 
 def encode_nullable(data: bytes | None) -> bytes:
@@ -454,18 +535,27 @@ def encode_nullable(data: bytes | None) -> bytes:
     return NULL if data is None else _VARINTS[len(data)] + data
 
 
-def encode_content(
-    key: bytes | None, value: bytes | None, headers: Sequence[RecordHeader]
-) -> bytes:
-    """Return the part of a record that does not depend on its place in a batch."""
-    return b"".join(
-        (
-            NULL if key is None else _VARINTS[len(key)] + key,
-            NULL if value is None else _VARINTS[len(value)],
-            value or b"",
-            encode_record_headers(headers) if headers else b"\0",
-        )
-    )
+def encode_contents(
+    keys: Sequence[bytes | None], values: Sequence[bytes | None], headers: Iterable[bytes]
+) -> list[bytes]:
+    """Return the part of each record that does not depend on its place in a batch.
+
+    `headers` are from `encode_record_headers`.
+    """
+    parts = zip(*_encode_column(keys), *_encode_column(values), headers, strict=True)
+    return [*map(b"".join, parts)]
+
+
+def _encode_column(column: Sequence[Any]) -> tuple[Iterable[bytes], ...]:
+    """Do `encode_nullable` for each item; return one or two columns with the parts of the results.
+
+    Most columns have only nulls or none, and then need no Python code for each item.
+    """
+    if all(column):
+        return map(_varint, map(len, column)), column
+    if column.count(None) == len(column):
+        return (repeat(NULL, len(column)),)
+    return (map(encode_nullable, column),)
 
 
 def encode_record_headers(headers: Sequence[RecordHeader]) -> bytes:

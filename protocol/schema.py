@@ -14,8 +14,8 @@ from typing import Any, cast
 from .lazy_dataclass import dataclass
 from .primitives import Buffer, Fixed, Variable
 
-Encoder = Callable[[Any, Callable[[Buffer], None]], None]
-Decoder = Callable[[memoryview, int], tuple[Any, int]]
+type Encoder = Callable[[Any, Callable[[Buffer], None]], None]
+type Decoder = Callable[[memoryview, int], tuple[Any, int]]
 ZERO: Any = object()
 """A field with this default gets the zero value of its type, and constructors may omit it."""
 _LAST_VERSION = 32767
@@ -50,7 +50,7 @@ class Array:
     accepts_encoded: bool = False
 
 
-FieldType = Fixed | Variable | Array | type
+type FieldType = Fixed | Variable | Array | type
 
 
 @dataclass(frozen=True, slots=True)

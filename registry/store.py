@@ -13,7 +13,7 @@ import logging
 import secrets
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Final, TypeVar
+from typing import Final
 
 from ..client.network.network import Network
 from ..protocol.batch import MAX_SEQUENCE, BatchHeader, crc_matches, iterate_batches, read_header
@@ -40,7 +40,6 @@ _OUTDATED: Final = (
 )
 """Errors that end when the store has read again."""
 
-T = TypeVar("T")
 log = logging.getLogger("minikafka.registry")
 
 
@@ -93,7 +92,7 @@ class Store:
         await self._retry(self._read, timeout_s)
         return self.state
 
-    async def write(self, decide: Callable[[State], Decision[T]]) -> T:
+    async def write[T](self, decide: Callable[[State], Decision[T]]) -> T:
         """Make a change, and return its result once its records have been read back.
 
         `decide` is called again if another registry was faster. After STORE_ERROR, the change may
@@ -135,7 +134,7 @@ class Store:
             reading.is_compacted = True
         await self._topic.append(reading.location, sequence, list(map(encode, (*changes, end))))
 
-    async def _retry(self, attempt: Callable[[], Awaitable[T]], timeout_s: float) -> T:
+    async def _retry[T](self, attempt: Callable[[], Awaitable[T]], timeout_s: float) -> T:
         reason, pause_s = "no response in time", 0.0
         try:
             async with asyncio.timeout(timeout_s):

@@ -18,10 +18,7 @@ definitions       refuses a second function for a name
 calling           calls that function, and recognizes a job for another version of it
 job               one call of a task, and its envelope
 limits            its attempts, backoff and time limit
-arguments         what JSON can carry
-annotations       which annotations have only JSON's own types
-argument_types    converts the arguments of the others
-unset_fields      which fields of their models were unset
+argument_types    converts the arguments whose types JSON lacks, with typed_values/
 hooks             what is called for a dead letter
 job_record        a record with its parsed job
 cluster           where a queue finds its brokers
@@ -30,6 +27,7 @@ enqueue_batching  sends those of concurrent `aenqueue` calls together
 timing            when a schedule ticks
 schedule          which of its ticks are due
 lifespan          opens and closes what tasks need
+interrupted_jobs  which failures an early end of the lifespan excuses
 blocked_loop      warns of an async task that blocks
 known_queues      lists the queues of this process, for the test kit
 kit_brokers       tells the brokers of the test kit from real ones
@@ -52,7 +50,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from ..client.work.handler import Pause, Postpone, Reject, Retry, current_attempt
+    from ..worker import Pause, Postpone, Reject, Retry, current_attempt
     from .calling import UnknownTask
     from .job import InvalidJob, Job
     from .length import QueueLength
@@ -84,17 +82,17 @@ _MODULES = {
     "InvalidJob": ".job",
     "Job": ".job",
     "Limits": ".limits",
-    "Pause": "..client.work.handler",
-    "Postpone": "..client.work.handler",
+    "Pause": "..worker",
+    "Postpone": "..worker",
     "Queue": ".queue",
     "QueueLength": ".length",
     "QueueWorker": ".worker.queue_worker",
-    "Reject": "..client.work.handler",
-    "Retry": "..client.work.handler",
+    "Reject": "..worker",
+    "Retry": "..worker",
     "SessionOutbox": ".outbox.session_outbox",
     "Task": ".task",
     "UnknownTask": ".calling",
-    "current_attempt": "..client.work.handler",
+    "current_attempt": "..worker",
     "current_job": ".queue",
 }
 

@@ -13,6 +13,7 @@ For `UUID | str`, JSON alone does not tell a UUID from a string that looks like 
 
     converted   a list of the arguments that were not plain JSON
     unset       for those with unset fields, a tree as in unset_fields
+    zones       for those with a `ZoneInfo` in a time, a tree as in zone_notes
 
     job                           plain JSON that has the type     a key that no field takes
     with a note                   stays as it is                   the job waits
@@ -25,22 +26,24 @@ import inspect
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Final, NamedTuple, cast
 
-from ..client.comparison import SIMPLE
-from ..client.conversion import Conversion, Reading, unequal
-from .annotations import is_plain, resolved
-from .arguments import as_parsed, check_argument, is_plain_json, plain_form
+from ..typed_values.annotations import is_plain, resolved
+from ..typed_values.arguments import as_parsed, check_argument, is_plain_json, plain_form
+from ..typed_values.comparison import SIMPLE, is_named_tuple, parts_of
+from ..typed_values.conversion import Conversion, Reading, unequal
+from ..typed_values.layouts import Layouts
+from ..typed_values.unset_fields import UnsetFields
+from ..typed_values.zone_notes import ZoneNotes
 from .calling import unfitting_arguments
 from .functions import Parameters, Place, namespaces_of
 from .job import Job
-from .unset_fields import UnsetFields
 
 UNCONVERTED: Final = "minikafka-unconverted"
-"""The member of a job's metadata that lists the arguments that 0.12.0 must not convert."""
+"""The member of a job's metadata that lists the arguments that 0.12.0 has not converted."""
 
-_CONVERTED: Final = Reading(takes_all=True, was_plain=False)
-_PLAIN: Final = Reading(takes_all=True, was_plain=True)
-_WITHOUT_NOTE: Final = Reading(was_plain=True)
-_AS_IN_0_12: Final = Reading(is_exact=False)
+_CONVERTED: Final = Reading(takes_all=True, was_plain=False, is_job=True)
+_PLAIN: Final = Reading(takes_all=True, was_plain=True, is_job=True)
+_WITHOUT_NOTE: Final = Reading(was_plain=True, is_job=True)
+_AS_IN_0_12: Final = Reading(is_exact=False, is_job=True)
 _OTHER_TYPE: Final = object()
 _NEEDS_KEYWORD: Final = "a decorator may pass it to another parameter: pass it as a keyword"
 
@@ -50,7 +53,8 @@ class _Type(Conversion):
 
     def __init__(self, annotation: Any) -> None:
         super().__init__(annotation, _CONVERTED)
-        self.unset = UnsetFields(self.field_keys)
+        self._layouts = Layouts(self.field_keys)
+        self._unset, self._zones = UnsetFields(self._layouts), ZoneNotes(self._layouts)
 
     def as_it_is(self, plain: object) -> Any:
         """Return plain JSON if it already has this type; otherwise _OTHER_TYPE."""
@@ -68,14 +72,14 @@ class _Type(Conversion):
         fits = self.difference(value, plain) is None and self.as_it_is(plain) is not _OTHER_TYPE
         return plain if fits else value
 
-    def check_plain(self, value: object, name: str, is_certain: bool) -> bool:
-        """Raise TypeError unless a worker takes plain JSON; return whether UNCONVERTED lists it."""
+    def checked_plain(self, value: object, name: str, is_certain: bool) -> object:
+        """Return what to send for plain JSON; raises TypeError unless a worker takes it.
+
+        That is the value itself, unless it has items for a named tuple, which need their names.
+        """
         parsed = as_parsed(value)
         if self.as_it_is(parsed) is not _OTHER_TYPE:
-            try:
-                return self.difference(parsed, self.convert(parsed, name, _AS_IN_0_12)) is not None
-            except ValueError:
-                return True
+            return value
         has_type = parsed != value and self.as_it_is(value) is not _OTHER_TYPE  # with its tuples
         if not (has_type or is_certain):
             raise TypeError(f"{name} is not converted, because {_NEEDS_KEYWORD}")
@@ -83,9 +87,27 @@ class _Type(Conversion):
             arrived = self.convert(parsed, name, _PLAIN)
         except ValueError as error:
             raise TypeError(str(error)) from None
-        if has_type and (path := self.difference(value, arrived)) is not None:
-            raise unequal(name + path)
-        return False
+        if has_type and (found := self.difference(value, arrived)):
+            raise unequal(name, found)
+        return arrived if self.has_named_tuples and _has_named_tuple(arrived) else value
+
+    def write(self, value: object, name: str, key: int | str, note: dict[str, Any]) -> object:
+        """Return the JSON of an argument, and add it to a job's note; raises TypeError."""
+        data, arrived = self.round_trip(value, name)
+        parsed = self.parse(data)
+        # Only a value that has not arrived equal is searched for zones, which saves time.
+        if (found := self.difference(value, arrived)) and (zones := self._zones.note(value)):
+            note.setdefault("zones", {})[str(key)] = zones
+            try:
+                found = self.difference(value, self._with_zones(arrived, zones, parsed, name))
+            except ValueError as error:
+                raise TypeError(str(error)) from None
+        if found:
+            raise unequal(name, found)
+        note["converted"].append(key)
+        if self._layouts.has_models and (unset := self._unset.note(value)):
+            note.setdefault("unset", {})[str(key)] = unset
+        return parsed
 
     def read(self, value: object, name: str, place: Place, job: Job) -> object:
         """Return an argument of a job as the task gets it; raises ValueError."""
@@ -97,14 +119,28 @@ class _Type(Conversion):
             return self.convert(value, name, _AS_IN_0_12)
         if note and key in _member_of(note, "converted", []):
             found = self.convert(value, name, _CONVERTED, job.envelope)
+            if "zones" in note and (zones := _member_of(note, "zones", {}).get(str(key))):
+                found = self._with_zones(found, zones, value, name)
             if "unset" in note:
-                self.unset.apply(found, _member_of(note, "unset", {}).get(str(key)))
+                self._unset.apply(found, _member_of(note, "unset", {}).get(str(key)))
             return found
         if (found := self.as_it_is(value)) is not _OTHER_TYPE:
             return found
         if not (place.is_certain or note):  # The sender of a note has checked the position.
             raise ValueError(f"{name} is not converted, because {_NEEDS_KEYWORD}")
         return self.convert(value, name, _WITHOUT_NOTE if note is None else _PLAIN, job.envelope)
+
+    def _with_zones(self, found: object, zones: object, parsed: object, name: str) -> object:
+        """Return the value that was read from `parsed` with its zones; raises ValueError."""
+        try:
+            found = self._zones.applied(found, zones)
+        except ValueError as error:
+            raise ValueError(f"{name} cannot be converted, because {error}") from None
+        if not self.runs_code:
+            return found
+        # Code such as `__post_init__` has computed with mere offsets, so it has to run again.
+        found = self.convert_with_zones(parsed, name, self._zones.zones_in(found))
+        return self._zones.applied(found, zones)
 
 
 class _Decisions(NamedTuple):
@@ -141,29 +177,22 @@ class ArgumentTypes:
         self._decisions, self.may_convert = None, True
 
     def to_json(
-        self, args: Sequence[object], kwargs: Mapping[str, object], metadata: Mapping[str, object]
-    ) -> tuple[Sequence[object], Mapping[str, object], Mapping[str, object], dict[str, Any] | None]:
-        """Return the arguments, metadata and note of a job; raises TypeError with the field."""
-        if UNCONVERTED in metadata:  # A task may pass its own metadata on.
-            metadata = {key: each for key, each in metadata.items() if key != UNCONVERTED}
+        self, args: Sequence[object], kwargs: Mapping[str, object]
+    ) -> tuple[Sequence[object], Mapping[str, object], dict[str, Any] | None]:
+        """Return the arguments and the note of a job; raises TypeError with the field."""
         if not (conversions := self._decided().conversions):
-            return args, kwargs, metadata, None
+            return args, kwargs, None
         args, kwargs = list(args), dict(kwargs)
         note: dict[str, Any] = {"converted": []}
-        unconverted: list[int | str] = []
         for values, place, kind in self._typed(args, kwargs, conversions):
             value = kind.simplified(values[place.key])
             name = f"{self._task}(): argument {_name_of(place)}"
-            if not is_plain_json(value):
-                values[place.key] = kind.parse(kind.encode(value, name))
-                note["converted"].append(place.key)
-                if kind.unset.has_models and (unset := kind.unset.note(value)):
-                    note.setdefault("unset", {})[str(place.key)] = unset
-            elif kind.check_plain(value, name, place.is_certain):
-                unconverted.append(place.key)
-        if unconverted:
-            metadata = {**metadata, UNCONVERTED: unconverted}
-        return args, kwargs, metadata, note
+            if is_plain_json(plain := value):
+                value = kind.checked_plain(plain, name, place.is_certain)
+                if value is plain:
+                    continue
+            values[place.key] = kind.write(value, name, place.key, note)
+        return args, kwargs, note
 
     def from_json(self, job: Job) -> tuple[Sequence[object], Mapping[str, object]]:
         """Return the arguments for the function; raises UnknownTask if they do not fit it."""
@@ -246,6 +275,10 @@ class ArgumentTypes:
                 ):
                     found.missing_names.append(error.name)
         return found
+
+
+def _has_named_tuple(value: object) -> bool:
+    return is_named_tuple(type(value)) or any(_has_named_tuple(e) for _, e in parts_of(value))
 
 
 def _name_of(place: Place) -> str:

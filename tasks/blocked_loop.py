@@ -9,7 +9,7 @@ import types
 from collections.abc import Coroutine, Generator
 from typing import Any, Final
 
-from ..client.work.real_time import monotonic_s
+from ..hosting.real_time import monotonic_s
 
 log = logging.getLogger("minikafka.tasks")
 
@@ -65,6 +65,6 @@ def runs_alone() -> bool:
     """
     from multiprocessing import current_process
 
-    from ..client.work.handler_process import PROCESS_NAME
+    from ..worker import PROCESS_NAME
 
     return current_process().name == PROCESS_NAME

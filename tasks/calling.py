@@ -9,12 +9,11 @@ from collections.abc import Callable, Coroutine, Mapping, Sequence
 from inspect import iscoroutine
 from typing import Any
 
-from ..client.work.handler import NotCalled
-from ..client.work.lifespan_state import may_be_excused
-from ..client.work.stacks import Latest
 from ..protocol.errors import public
+from ..worker import Latest, NotCalled
 from .blocked_loop import watched
 from .functions import has_refused_arguments
+from .interrupted_jobs import may_be_excused
 from .lifespan import let_lifespans_react
 
 

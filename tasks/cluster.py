@@ -3,17 +3,22 @@
 `Overrides.for_all`, which the test kit sets, takes precedence, so that no test reaches a real
 cluster. Senders and workers alike read the variables at the first use of a queue. So an application
 can set them while it is imported, as `load_dotenv()` does.
+
+The processes of an application's pool inherit the overrides, however they are started.
 """
 
 import weakref
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, Final
 
 from ..client.options.address import ClusterOptions, find_address
 from ..client.options.config_file import DEFAULT_SERVERS
 from ..client.options.security import connector_of
-from ..client.options.security_options import SecurityOptions
-from ..client.work.clock import REAL_CLOCK, Clock, time_s
+from ..client.options.security_options import SecurityOptions, security_options_of
+from ..hosting.clock import REAL_CLOCK, Clock, SystemClock, time_s
+from ..hosting.inheritance import SetUp, pass_on
 from ..transport.connector import Connector
 
 
@@ -35,11 +40,41 @@ class QueueCluster:
         return int(time_s(self.clock) * 1000)
 
 
+@dataclass(frozen=True, eq=False)
+class KitCluster(QueueCluster):
+    """A cluster of the test kit. Unlike a connector, its client config can be pickled."""
+
+    config: Mapping[str, str] = field(kw_only=True, repr=False)
+
+    @classmethod
+    def of(cls, config: Mapping[str, str], clock: Clock) -> KitCluster:
+        """Return the cluster that a client config names."""
+        connector = connector_of(security_options_of(config))
+        return cls(config["bootstrap.servers"], connector, clock, config=config)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return KitCluster.of, (dict(self.config), SystemClock(self.clock.ahead_s))
+
+
 class Overrides:
     """Process-wide settings for where queues connect, from the test kit or the command line."""
 
-    for_all: QueueCluster | None = None
+    for_all: KitCluster | None = None
     of_command = ClusterOptions()
+
+
+def pass_on_overrides() -> None:
+    """From now on, give each child of `multiprocessing` the overrides that apply at its start."""
+    pass_on(_capture_overrides)
+
+
+def _capture_overrides() -> SetUp:
+    return partial(_set_overrides, Overrides.for_all, Overrides.of_command)
+
+
+def _set_overrides(for_all: KitCluster | None, of_command: ClusterOptions) -> None:
+    Overrides.for_all, Overrides.of_command = for_all, of_command
+    forget_variables()  # The main module is imported by now, and may have used a queue.
 
 
 class ClusterFinder:

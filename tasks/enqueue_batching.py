@@ -17,9 +17,9 @@ from .job import Job
 PATIENCE_S: Final = 0.02
 """If sending a batch of jobs takes longer, as in an outage, the next starts concurrently."""
 
-Store = Callable[[Sequence[Job]], Coroutine[Any, Any, Sequence[BaseException | None]]]
+type Store = Callable[[Sequence[Job]], Coroutine[Any, Any, Sequence[BaseException | None]]]
 """Writes jobs, and returns the error of each; raises an error that concerns them all."""
-_Calls = dict["asyncio.Future[None]", Job]
+type _Calls = dict[asyncio.Future[None], Job]
 
 
 class EnqueueBatcher:

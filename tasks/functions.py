@@ -10,7 +10,7 @@ from types import CodeType
 from typing import Any, Final, NamedTuple, cast
 
 from ..client.options.signatures import signature_of
-from ..client.work.handler import is_generator
+from ..hosting.callables import is_generator
 
 log = logging.getLogger("minikafka.tasks")
 
@@ -39,6 +39,7 @@ class Parameters:
 
     def __init__(self, function: Callable[..., object]) -> None:
         """Use the signature of `function`, or of what it wraps if it takes `*args, **kwargs`."""
+        self._function = function
         outer = _signature_or_none(function, follow_wrapped=False)
         self._accepts_any = (
             outer is not None
@@ -50,6 +51,10 @@ class Parameters:
         self.positional = [each.name for each in self.all if each.kind in _POSITIONAL]
         self._checked: set[tuple[object, ...]] = set()
         self._places: dict[tuple[object, ...], list[Place]] = {}
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle no signature: an annotation with an undefined name cannot be pickled."""
+        return Parameters, (self._function,)
 
     def check(self, task: str, args: Sequence[object], kwargs: Mapping[str, object]) -> None:
         """Raise TypeError if the arguments do not fit the function.

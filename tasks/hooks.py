@@ -10,7 +10,7 @@ metadata has the error and the rest of the dead job.
 import hashlib
 from collections.abc import Callable, Container, MutableMapping
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from .cluster import now_s
 from .definitions import Definitions
@@ -18,10 +18,9 @@ from .functions import Parameters, require_runnable
 from .job import InvalidJob, Job, changed
 
 if TYPE_CHECKING:
-    from ..client.work.dead_letters.letter import DeadLetter
+    from ..worker import DeadLetter
 
-Hook = Callable[[Job, str], object]
-H = TypeVar("H", bound=Hook)
+type Hook = Callable[[Job, str], object]
 
 ANY_TASK: Final = "*"
 MARK: Final = "minikafka-dead"
@@ -60,7 +59,7 @@ def add_hook[H: Hook](
     return function
 
 
-def hook_jobs(letter: "DeadLetter", hooks: Container[str]) -> list[Job]:
+def hook_jobs(letter: DeadLetter, hooks: Container[str]) -> list[Job]:
     """Return the jobs that call the `on_dead` hooks for a dead letter.
 
     `hooks` has the names of the registered hooks. All letters of one record give the same job ids.

@@ -11,16 +11,30 @@ from .formats.names import QueueNames
 
 
 class QueueLength(NamedTuple):
-    """The counts of a queue's jobs; one is None if a leader or a permission is missing."""
+    """The counts of a queue's jobs.
+
+    A count is None if a partition has no leader, or if the user lacks a permission.
+    """
 
     waiting: int | None
     """The jobs that wait for a worker, or are running."""
     delayed: int | None
     """The jobs that wait for their time, including retries."""
     retrying: int | None
-    """Those of the delayed jobs whose last call has failed; among many thousands, a lower bound."""
+    """The delayed jobs whose last call has failed. It may be too low if there are thousands."""
     dead: int | None
-    """The dead letters that were not resent."""
+    """The jobs that have failed for good, except those that you have since resent or cancelled."""
+
+    @property
+    def is_exact(self) -> bool:
+        """False if `waiting`, `delayed` or `dead` may be too high, as in a very long queue."""
+        return not isinstance(self, QueueLengthAtMost)
+
+
+class QueueLengthAtMost(QueueLength):
+    """Counts that may be too high. A fifth field would break the programs that unpack four."""
+
+    __slots__ = ()
 
 
 async def length_of(cluster: QueueCluster, queue: str, timeout_s: float) -> QueueLength:
@@ -40,4 +54,5 @@ async def length_of(cluster: QueueCluster, queue: str, timeout_s: float) -> Queu
                     text = f"this user may not see queue {queue!r}"
                     raise KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED, text) from None
                 return QueueLength(0, 0, 0, 0)  # The first job creates the queue's topic.
-    return QueueLength(state.waiting, state.delayed, state.retrying, state.dead)
+    kind = QueueLengthAtMost if set(state.upper_bounds) - {"parked"} else QueueLength
+    return kind(state.waiting, state.delayed, state.retrying, state.dead)

@@ -5,8 +5,8 @@ A lifespan ends too early if a task in its TaskGroup fails. A worker then enters
     entering ──> open ──interrupted──> closing ──> backoff ──> entering ──> open
         └─fails─> the worker exits                    ^──fails────┘
 
-`client/work/lifespan_state.py` says what that means for jobs. The test kit does not enter it again,
-but raises the error at the end of its run.
+`interrupted_jobs.py` says what that means for jobs. The test kit does not enter it again, but
+raises the error at the end of its run.
 """
 
 import asyncio
@@ -20,10 +20,10 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Final
 
 from ..client.options.signatures import signature_of
-from ..client.work.failure_report import describe, drop_outer_frames
-from ..client.work.handler import is_async, is_generator
-from ..client.work.lifespan_state import WATCH, LifespanState, LifespanWatch, next_wait_s
-from ..client.work.real_time import monotonic_s
+from ..hosting.callables import is_async, is_generator
+from ..hosting.failure_report import describe, drop_outer_frames
+from ..hosting.real_time import monotonic_s
+from ..worker import WATCH, LifespanState, LifespanWatch, next_wait_s
 
 log = logging.getLogger("minikafka.worker")
 
@@ -31,7 +31,7 @@ STABLE_S: Final = 10.0
 """A lifespan that ends sooner than this has not recovered, so its backoff keeps growing."""
 SLOW_EXIT_S: Final = 1.0
 
-Lifespan = Callable[[], AbstractAsyncContextManager[object] | AbstractContextManager[object]]
+type Lifespan = Callable[[], AbstractAsyncContextManager[object] | AbstractContextManager[object]]
 
 
 def require_lifespan(lifespan: object) -> None:

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 
 class Limits(NamedTuple):
-    """The attempts of a job including the first, its backoff, and the time limit of a call."""
+    """The options that limit the retries and the duration of a task; see `Queue`."""
 
     max_attempts: int
     retry_backoff_s: float

@@ -9,9 +9,9 @@ from ..client.delay.steps import STEP_COUNT
 from ..client.group.offsets import CommittedOffsets
 from ..client.network.requests import EARLIEST, LATEST, OffsetAndTimestamp, epoch_end_offsets
 from ..client.record import OffsetAndMetadata
-from ..client.work.partitions.finished import decode
 from ..protocol.primitives import NO_EPOCH
 from ..protocol.topic_partition import TopicPartition
+from ..worker import decode_finished
 
 
 class GroupKind(NamedTuple):
@@ -70,7 +70,7 @@ async def progress_in(
         commits = await admin.list_group_offsets(group_id, names)
         ends = await admin.list_offsets(dict.fromkeys(names, LATEST))
         for name, commit in (await without_lost(admin, commits, ends)).items():
-            finished = decode(commit, group_id, name.partition)
+            finished = decode_finished(commit, group_id, name.partition)
             starts[name] = commit.offset, 0 if finished is None else finished.size
 
     def progress(name: TopicPartition) -> Progress:

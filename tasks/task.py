@@ -23,7 +23,7 @@ from zoneinfo import ZoneInfo
 from .argument_types import ArgumentTypes
 from .definitions import Definitions
 from .functions import Parameters, module_of, name_of, require_runnable
-from .hooks import H, Hook, add_hook
+from .hooks import Hook, add_hook
 from .job import Job
 from .limits import Limits
 from .outbox.session_outbox import SessionOutbox
@@ -99,6 +99,11 @@ class Task[**P, R]:
         vars(task).update(vars(self))
         return task
 
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave out two attributes from `update_wrapper`, which cannot always be pickled."""
+        copied = "__annotate__", "__type_params__"
+        return {name: value for name, value in vars(self).items() if name not in copied}
+
     def __reduce_ex__(self, protocol: SupportsIndex) -> str | tuple[Any, ...]:
         """Pickle a task by its name in its module, as a function is."""
         if self._transaction is not None:
@@ -131,10 +136,10 @@ class Task[**P, R]:
     ) -> Task[P, R]:
         """Return this task with other options for its jobs.
 
-        `run_after` is a time with a zone, or a delay from each `enqueue`, within 366 days.
-        `metadata` is JSON that the task finds in `current_job()`. With `session`, a session or
-        connection of SQLAlchemy, a job runs if and only if its transaction commits; this raises
-        ValueError unless the queue has an outbox.
+        `run_after` is a time with a zone, or a delay that counts from each `enqueue`. It may be up
+        to 366 days ahead. `metadata` is JSON that the task finds in `current_job()`. `session` is a
+        session or connection of SQLAlchemy: the job then runs if and only if its transaction
+        commits.
         """
         task = copy.copy(self)
         if run_after is not None:
@@ -150,7 +155,7 @@ class Task[**P, R]:
         return task
 
     def job(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
-        """Return a job that is not sent, for `Queue.enqueue_many` or an outbox.
+        """Return a job without sending it, for `Queue.enqueue_many` or an outbox.
 
         Raises TypeError for arguments that do not fit the function or would not arrive equal, and
         ValueError if they exceed 1 MB or `run_after` is invalid.
@@ -165,8 +170,8 @@ class Task[**P, R]:
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
         """Enqueue a call of this task with these arguments, and return its job once it is stored.
 
-        It is stored in the cluster, or in the database session given to `using`. Raises as `job`
-        does, and as `Queue.enqueue_many` or `Outbox.add` do.
+        The job is stored in the cluster, or in the database session given to `using`. Raises the
+        errors of `job`, and those of `Queue.enqueue_many` or `Outbox.add`.
         """
         job = self._job(args, kwargs)
         if self._transaction is None:
@@ -177,7 +182,7 @@ class Task[**P, R]:
         return job
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job:
-        """Enqueue a call of this task and return its job: the async `enqueue`, for any loop."""
+        """Do the same as `enqueue`, in any event loop."""
         job = self._job(args, kwargs)
         if self._transaction is None:
             await self._owner.aenqueue_many([job])
@@ -198,16 +203,16 @@ class Task[**P, R]:
 
     def _job(self, args: Sequence[object], kwargs: Mapping[str, object]) -> Job:
         self._parameters.check(self.name, args, kwargs)
-        metadata, types, note = self._metadata, self._types, None
+        types, note = self._types, None
         if types is not None and types.may_convert:
-            args, kwargs, metadata, note = types.to_json(args, kwargs, metadata)
+            args, kwargs, note = types.to_json(args, kwargs)
         try:
             job = Job.create(
                 self._name,
                 args,
                 kwargs,
                 run_after=self._run_after,
-                metadata=metadata,
+                metadata=self._metadata,
                 names=self._parameters.positional,
                 origin=self.origin,
                 typed=note,
@@ -219,12 +224,11 @@ class Task[**P, R]:
         job.queue = self._owner.name
         return job
 
-    def on_dead(self, hook: H) -> H:
+    def on_dead[H: Hook](self, hook: H) -> H:
         """Register `hook(job, error)`, which may be async, for this task's dead letters.
 
-        Workers call it at least once for each new letter, with its `Job` and its error as text. The
-        call is a job itself, and is retried if it fails.
-        Raises TypeError for other parameters, and ValueError if the task has another hook.
+        Workers call the hook at least once for each new letter, with the `Job` and the error as
+        text. A task can have one hook.
         """
         return add_hook(self._owner._on_dead_hooks, self._owner._definitions, self.name, hook)
 
@@ -240,14 +244,11 @@ class Task[**P, R]:
     ) -> None:
         """Let the queue's workers enqueue this task periodically; call this before they start.
 
-        Each time at which the schedule is due is a tick, and gets one job.
+        Give either `cron` or `every`. `cron` is an expression with five fields, which applies in
+        `timezone`, by default UTC. `every` is an interval from a second to 366 days.
 
-        Give either `cron`, five fields that apply in `timezone` (by default UTC), or `every`, from
-        a second to 366 days. The task finds its tick in `current_job().run_after`. `name` is that
-        of the task by default, so a second schedule of a task needs one.
-
-        Raises ValueError or TypeError for an invalid part, also as `job` does for the arguments.
-        Logs a warning if the queue's worker in this process has already started.
+        Each time at which the schedule is due is called a tick, and gets one job. The task finds
+        that time in `current_job().run_after`. If a task has several schedules, give each a `name`.
         """
         timing = timing_of(cron, every, timezone)
         if not isinstance(args, list | tuple):

@@ -64,7 +64,7 @@ class Cron:
         return next(each for each in ticks if each > time_ms)
 
 
-Timing = Interval | Cron
+type Timing = Interval | Cron
 
 
 def timing_of(cron: object, every: object, timezone: object) -> Timing:

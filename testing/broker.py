@@ -20,9 +20,9 @@ from re import compile
 from typing import TYPE_CHECKING, Final, Self
 
 from ..broker.log import ownership
-from ..client.work.real_time import monotonic_s
 from ..hosting.interpreter import PYTHON_VARIABLES
 from ..hosting.layout import HOST
+from ..hosting.real_time import monotonic_s
 from ..hosting.system.processes import CAN_FORK, ChildProcess
 from ..hosting.system.signals import SIGCONT, SIGKILL, SIGSTOP
 from ..tasks.kit_brokers import note_kit_broker

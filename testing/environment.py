@@ -9,6 +9,7 @@ from collections.abc import Generator, Iterable, Mapping
 from typing import Final
 
 from ..client.options.config_file import BOOTSTRAP_VARIABLE, VARIABLE
+from ..hosting.inheritance import pass_on_variables
 
 ADDRESS_VARIABLES: Final = ("KAFKA_BOOTSTRAP_SERVERS", "BOOTSTRAP_SERVERS", BOOTSTRAP_VARIABLE)
 
@@ -22,6 +23,7 @@ def variables_for(
 ) -> Generator[None]:
     """In a `with` block, let these variables and the client config name this cluster."""
     inner = dict.fromkeys(names, client_config["bootstrap.servers"])
+    pass_on_variables([VARIABLE])  # A fork server may have it from an earlier test.
     with contextlib.ExitStack() as stack:
         if os.environ.get(VARIABLE) or "security.protocol" in client_config:
             # Windows could not open a NamedTemporaryFile a second time.
@@ -46,6 +48,7 @@ def set_variables(inner: Mapping[str, str]) -> Generator[None]:
     """In a `with` block, give environment variables these values."""
     outer = {name: os.environ[name] for name in inner if name in os.environ}
     os.environ.update(inner)
+    pass_on_variables(inner)
     _open_blocks.update(inner.items())
     try:
         yield

@@ -6,12 +6,12 @@ environment variable must not cost a user the topics of a cluster that is in use
 
 from typing import TYPE_CHECKING, Final, Self
 
-from ..client.work.real_time import block_for, monotonic_s
+from ..hosting.real_time import block_for, monotonic_s
 from ..protocol.errors import ErrorCode, KafkaError
 from .kafka import Kafka
 
 if TYPE_CHECKING:
-    from ..client.blocking.sync import AdminClient
+    from ..sync import AdminClient
 
 DELETION_TIMEOUT_S: Final = 30.0
 DELETION_POLL_S: Final = 0.05
@@ -25,7 +25,7 @@ class ExternalKafka(Kafka):
 
     def __enter__(self) -> Self:
         """Check that the cluster has no topics; raises ValueError."""
-        from ..client.blocking.sync import AdminClient
+        from ..sync import AdminClient
 
         with AdminClient(bootstrap_servers=self.bootstrap_servers) as admin:
             topics = admin.list_topics()
@@ -52,7 +52,7 @@ class ExternalKafka(Kafka):
 
         Raises KafkaError, for example if a group has members.
         """
-        from ..client.blocking.sync import AdminClient
+        from ..sync import AdminClient
 
         self.disconnect()
         with AdminClient(bootstrap_servers=self.bootstrap_servers) as admin:
@@ -69,7 +69,7 @@ class ExternalKafka(Kafka):
                 block_for(DELETION_POLL_S)
 
 
-def _delete_group_options(admin: "AdminClient") -> None:
+def _delete_group_options(admin: AdminClient) -> None:
     """Delete the options of all groups, if the cluster can list them for this user (Kafka 4.1)."""
     from ..protocol.api.describe_configs import ConfigResourceType
 

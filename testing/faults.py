@@ -15,7 +15,7 @@ from enum import StrEnum
 from typing import Any, Final, Literal, Self, cast
 
 from ..client.public_path import repr_in
-from ..client.work.real_time import block_for, monotonic_s
+from ..hosting.real_time import block_for, monotonic_s
 from .controlled_node import ControlledNode
 from .notices import warn
 

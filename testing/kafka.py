@@ -17,14 +17,14 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from ..client.options.security_options import security_options_of
 from ..client.public_path import repr_in
-from ..client.work.real_time import block_for, monotonic_s
+from ..hosting.real_time import block_for, monotonic_s
 from ..hosting.system.processes import CAN_FORK
 from .environment import set_variables
 from .forked_process import fork_server
 from .own_client import CLIENT_ID
 
 if TYPE_CHECKING:
-    from ..client.consumer import IsolationLevel
+    from ..client.consume.arguments import IsolationLevel
     from ..client.record import ConsumerRecord, RecordMetadata
     from .client import Client
 
@@ -151,6 +151,7 @@ class Kafka(ABC):
         """Return the records of a topic, and a message if an open transaction hides others."""
         from ..client.blocking.background_loop import background_loop
         from ..client.finite_consumer import FiniteConsumer
+        from ..protocol.errors import OffsetOutOfRange
         from .topic_records import read_topic
 
         timeout_ms = int(min(max(end_s - monotonic_s(), MIN_REQUEST_S), READ_TIMEOUT_S) * 1000)
@@ -158,13 +159,17 @@ class Kafka(ABC):
             bootstrap_servers=self.bootstrap_servers,
             connector=self._client.connector,
             client_id=CLIENT_ID,
-            allow_auto_create_topics=False,
             auto_offset_reset="earliest",
             isolation_level=isolation_level,
             default_api_timeout_ms=timeout_ms,
             request_timeout_ms=timeout_ms,
         )
-        return background_loop().run(read_topic(consumer, topic, wait_ms))
+        try:
+            return background_loop().run(read_topic(consumer, topic, wait_ms))
+        except OffsetOutOfRange as error:  # Tests poll topics from which workers delete jobs.
+            if monotonic_s() > end_s:
+                raise TimeoutError(str(error)) from error
+        return self._read(topic, end_s, isolation_level, wait_ms)
 
     def disconnect(self) -> None:
         """Close the connections behind these methods; the next call opens new ones."""

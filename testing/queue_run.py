@@ -16,16 +16,16 @@ from typing import Any, Final, NamedTuple
 
 from ..client.blocking.background_loop import background_loop
 from ..client.record import ConsumerRecord
-from ..client.work.calls import finish, is_unfinished
-from ..client.work.clock import Clock
-from ..client.work.forwarder import Forwarders
-from ..client.work.handler import Pause, Postpone, decision_of
-from ..client.work.real_time import monotonic_s
-from ..client.work.runners import Threads
+from ..hosting.clock import Clock
+from ..hosting.real_time import monotonic_s
 from ..hosting.system.threads import ThreadQueue
 from ..tasks.job_record import job_in
 from ..tasks.queue import Queue
 from ..tasks.worker.queue_worker import QueueWorker
+from ..worker.calls import finish, is_unfinished
+from ..worker.forwarder import Forwarders
+from ..worker.handler import Pause, Postpone, decision_of
+from ..worker.runners import Threads
 from .kafka import WAIT_S
 
 STOP_TIMEOUT_S: Final = 0.1

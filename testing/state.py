@@ -19,7 +19,7 @@ from datetime import timedelta
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
-from ..client.work.real_time import block_for, monotonic_s
+from ..hosting.real_time import block_for, monotonic_s
 from .clock_file import read_ahead_s, write_ahead_s
 from .controlled_node import ControlledNode
 from .kafka import Kafka

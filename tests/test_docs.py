@@ -269,7 +269,7 @@ def source_tree() -> str:
         }
         for package in dict.fromkeys(each for each in (*layers, *sorted(below)) if each in below):
             folder = f"{indent}{package.rpartition('.')[2]}/"
-            if package.startswith(("minikafka.broker", "minikafka.client")):
+            if package.startswith(("minikafka.broker", "minikafka.client", "minikafka.worker")):
                 yield f"{folder:<19}{(import_module(package).__doc__ or '').splitlines()[0]}"
                 yield from lines(package, f"{indent}  ")
 
@@ -559,7 +559,7 @@ def check_arguments(
         check_arguments(subcommand, context, name, rest)
 
 
-@pytest.mark.parametrize("package", ["broker", "cli", "client", "protocol"])
+@pytest.mark.parametrize("package", ["broker", "cli", "client", "protocol", "worker"])
 def test_the_map_of_a_package_names_every_file(package: str):
     text = import_module(f"minikafka.{package}").__doc__ or ""
     named = set(re.findall(r"[\w/]+", text))

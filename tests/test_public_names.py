@@ -144,6 +144,8 @@ def test_type_checkers_know_the_same_errors():
 def test_each_exception_of_the_clients_and_the_queue_can_be_imported():
     paths = [
         *ROOT.glob("client/**/*.py"),
+        *ROOT.glob("typed_values/*.py"),
+        *ROOT.glob("worker/**/*.py"),
         *ROOT.glob("tasks/**/*.py"),
         ROOT / "transport/errors.py",
     ]
@@ -192,4 +194,22 @@ def test_a_subclass_shows_its_own_path():
 def test_the_errors_of_brokers_need_no_client():
     script = "import sys; from minikafka.errors import NotCoordinator; print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-P", "-c", script], text=True).split()
-    assert [name for name in loaded if re.match(r"minikafka\.(client|tasks|testing)", name)] == []
+    assert not list(filter(re.compile(r"minikafka\.(client|worker|tasks|testing)").match, loaded))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("imports", "expected"),
+    [
+        ("from minikafka.sync import AdminClient, Consumer, Producer, ShareConsumer", ""),
+        (
+            "from minikafka.tasks import Queue, Retry",
+            "calls dead_letters dead_letters.resend_log handler lifespan_state stacks",
+        ),
+    ],
+    ids=["clients", "queue"],
+)
+def test_a_program_without_a_worker_does_not_load_its_parts(imports: str, expected: str):
+    script = f"import sys; {imports}; print(*sys.modules)"
+    output = subprocess.check_output([sys.executable, "-P", "-c", script], text=True)
+    assert sorted(re.findall(r"minikafka\.worker\.(\S+)", output)) == expected.split()

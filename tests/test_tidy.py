@@ -28,7 +28,7 @@ from typing import Any
 import pytest
 from grimp import build_graph
 
-from minikafka import __version__
+from minikafka import __version__, worker
 from minikafka.protocol.api import API_MODULES
 
 from .support.checkout import ROOT
@@ -57,7 +57,9 @@ PACKAGES = (
     "tasks",
     "testing",
     "tutorials",
+    "typed_values",
     "ui",
+    "worker",
 )
 OTHER_CODE = ("docs", "tests", "benchmarks", "tutorials")
 
@@ -68,11 +70,13 @@ LEFT_FOR_LATER = re.compile(r"\b(TOD[O]|FIXM[E]|XX[X]|NotImplementedErro[r])\b")
 OUTSIDE_WORLD = {"asyncio", "os", "pathlib", "random", "socket", "threading", "time", "uvloop"}
 
 IN_USERS_PROCESS = re.compile(
-    r"(client|django_backend|tasks|transport)/|testing/(?!node/|fork_server)|\w+\.py"
+    r"(client|django_backend|tasks|transport|typed_values|worker)/"
+    r"|hosting/(callables|clock|failure_report|real_time)"
+    r"|testing/(?!node/|fork_server)|\w+\.py"
 )
 OFTEN_MOCKED = {
     r"asyncio\.sleep": "`from asyncio.tasks import sleep`",
-    r"time\.sleep": "`block_for` in client/work/real_time.py",
+    r"time\.sleep": "`block_for` in hosting/real_time.py",
     r"uuid\.uuid4": "`os.urandom`",
     r"random\.[a-z]\w*": "an instance of `Random` or `SystemRandom`",
 }
@@ -248,6 +252,9 @@ def test_pure_modules_do_not_reach_the_outside_world():
         exclude_type_checking_imports=True,
         cache_dir=None,
     )
+    for path, used in uses_of_the_worker():  # Its interface loads them at run time.
+        module = f"minikafka.worker.{worker._MODULES[used]}"
+        graph.add_import(importer=dotted(path.with_suffix("")), imported=module)
     none_of(
         f"{name(path)}:1: PURE, and reaches the outside world: {' -> '.join(chain)}"
         for path in sources()
@@ -268,6 +275,26 @@ def test_no_module_imports_itself_through_others():
         for imported in graph.find_modules_directly_imported_by(module)
         if (chain := graph.find_shortest_chain(importer=imported, imported=module))
     )
+
+
+def test_the_interface_of_the_worker_has_just_what_the_task_queue_uses():
+    declared = {
+        alias.name: node.module
+        for node in ast.walk(tree(ROOT / "worker/__init__.py"))
+        if isinstance(node, ast.ImportFrom) and node.level
+        for alias in node.names
+    }
+    assert declared == worker._MODULES
+    assert declared.keys() == {used for _, used in uses_of_the_worker()}
+
+
+def uses_of_the_worker() -> Iterator[tuple[Path, str]]:
+    """The files of the task queue, with each name that they import from `worker/`."""
+    for path in under("tasks", "py"):
+        depth = len(path.relative_to(ROOT).parts)
+        for node in ast.walk(tree(path)):
+            if isinstance(node, ast.ImportFrom) and (node.level, node.module) == (depth, "worker"):
+                yield from ((path, alias.name) for alias in node.names)
 
 
 def is_pure(path: Path) -> bool:

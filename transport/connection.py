@@ -91,7 +91,7 @@ _FETCH_KEYS: Final = (ApiKey.FETCH, ApiKey.SHARE_FETCH)
 _MAX_CORRELATION_ID: Final = 2**31 - 1
 _UNSUPPORTED_VERSION: Final = int(ErrorCode.UNSUPPORTED_VERSION)
 
-LogIn = Callable[["Connection", int], Awaitable[int]]
+type LogIn = Callable[[Connection, int], Awaitable[int]]
 """Authenticates within a timeout in ms; returns the lifetime of the session in ms, or 0."""
 
 

@@ -19,7 +19,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import field, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from ..hosting.system.keepalive import keep_alive
 from ..protocol.api.metadata import MetadataRequest, MetadataResponse
@@ -58,15 +58,13 @@ NEXT_ADDRESS_S: Final = 0.25
 TIMEOUT_STEP_S: Final = 0.25
 DIAGNOSIS_TIMEOUT_MS: Final = 10_000
 
-C = TypeVar("C", Connection, ControlConnection)
-
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Connector:
     """Opens connections, with TLS and SASL if it has them; it belongs to no event loop."""
 
-    tls: "SSLContext | None" = None
-    login: "Login | None" = None
+    tls: "SSLContext | None" = None  # noqa: UP037 - public
+    login: "Login | None" = None  # noqa: UP037 - public
     resolver: Resolver = field(default_factory=Resolver, compare=False)
 
     @property
@@ -256,7 +254,7 @@ class Connector:
     def _checks_host_name(self) -> bool:
         return self.tls is not None and self.tls.check_hostname
 
-    async def _reach(
+    async def _reach[C: (Connection, ControlConnection)](
         self, host: str, connect_to: Callable[[list[str], bool], Awaitable[C]], checks_cluster: bool
     ) -> C:
         """Call `connect_to` with the addresses of a host, and with whether they are remembered."""
@@ -271,7 +269,7 @@ class Connector:
                         return await connect_to(addresses, True)
                 return await connect_to(await self.resolver.fresh(host), False)
 
-    async def _open(
+    async def _open[C: (Connection, ControlConnection)](
         self, protocol: Callable[[], C], host: str, addresses: list[str], port: int
     ) -> C:
         """Connect to the first of the host's addresses that answers; raises the last error.

@@ -45,7 +45,7 @@ class ControlConnection(asyncio.StreamReaderProtocol):
         return self._socket.is_closing() or self._reader.at_eof()
 
     @property
-    def tls(self) -> "SSLObject | None":
+    def tls(self) -> SSLObject | None:
         """The state of TLS; None without it."""
         return self._socket.get_extra_info("ssl_object")
 

@@ -32,9 +32,9 @@ MECHANISMS: Final = (sasl.PLAIN, *scram.HASHES, sasl.OAUTHBEARER)
 MAX_SALTS: Final = 16
 NONCE_BYTES: Final = 24
 
-Exchange = Callable[[bytes], Awaitable[bytes]]
+type Exchange = Callable[[bytes], Awaitable[bytes]]
 """Sends a message of the mechanism and returns the server's; raises WrongCredentials."""
-InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
+type InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
 
 
 class Login:

@@ -66,7 +66,7 @@ class FileRange(Protocol):
         ...
 
 
-Chunk = Buffer | FileRange
+type Chunk = Buffer | FileRange
 
 
 class SendBuffer(Protocol):

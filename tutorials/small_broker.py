@@ -128,7 +128,7 @@ class Log:
 
 NUMBERS = {"int8": ">b", "int16": ">h", "int32": ">i", "int64": ">q", "uint32": ">I"}
 LENGTHS = {"string": ">h", "bytes": ">i"}
-Layout = dict[str, Any]
+type Layout = dict[str, Any]
 """The type of each field, by its name. The type of a list is the layout of its elements."""
 
 
@@ -279,7 +279,7 @@ BROKER_ID = 1
 data_dir = Path("data")
 leader = ("127.0.0.1", 9092)
 """The host and the port of the broker that clients write to."""
-Logs = dict[tuple[str, int], Log]
+type Logs = dict[tuple[str, int], Log]
 logs: Logs = {}
 """The log of each partition, by the name of its topic and its number in the topic."""
 changed = threading.Condition()

@@ -29,7 +29,7 @@ from ..client.errors import CannotConnect, KafkaTimeout
 from ..client.network.requests import EARLIEST, LATEST
 from ..client.producer import Acks, Producer
 from ..client.record import OffsetAndMetadata
-from ..client.work.dead_letters.letter import DeadLetter
+from ..protocol.api.describe_configs import ConfigResourceType
 from ..protocol.api.incremental_alter_configs import AlterConfigOperation
 from ..protocol.records import RecordHeader
 from ..protocol.topic_names import refuse_internal_name
@@ -40,10 +40,13 @@ from ..tasks.admin.deleting import (
     delete_exactly,
     deletions_of,
     require_deletable,
+    require_group_deletable,
+    require_group_resettable,
+    require_safe_configs,
     require_same_topic,
     topic_to_empty,
 )
-from ..tasks.formats.retention import retention_warnings
+from ..worker.dead_letters.letter import DeadLetter
 from .reading import CLIENT_ID, ClusterReader, Fields
 
 REQUEST_TIMEOUT_MS: Final = 10_000
@@ -194,6 +197,7 @@ class ClusterChanger:
         start = None if "partitions" in body else _start_position(body)
         topic, partition = _optional(body, "topic", str), _optional(body, "partition", int)
         async with await self.new_admin() as admin:
+            await require_group_resettable(admin, group)
             is_share = is_share_group(await find_group(admin, group))
             positions = await read_positions(admin, group, is_share)
             if start is None:
@@ -233,6 +237,7 @@ class ClusterChanger:
         They have the form of a reset's, without `after`.
         """
         async with await self.new_admin() as admin:
+            await require_group_deletable(admin, group)
             if "partitions" in body:
                 is_share = is_share_group(await find_group(admin, group))
                 present = await read_offsets(admin, group, is_share)
@@ -243,10 +248,7 @@ class ClusterChanger:
         return {"group_id": group}
 
     async def change_configs(self, resource: ConfigResource, body: Fields) -> Fields:
-        """Set the configs in the body; null restores the default.
-
-        The result has `warnings` if the new values can delete jobs.
-        """
+        """Set the configs in the body; null restores the default."""
         changes = [
             ConfigChange(name, value)
             if value is not None
@@ -254,11 +256,10 @@ class ClusterChanger:
             for name, value in _texts(body).items()
         ]
         async with await self.new_admin() as admin:
+            if resource.type == ConfigResourceType.TOPIC:
+                await require_safe_configs(admin, resource.name, body)
             await admin.incremental_alter_configs({resource: changes})
-        result: Fields = {"changed": [each.name for each in changes]}
-        if warnings := retention_warnings(resource.name, body):
-            result["warnings"] = warnings
-        return result
+        return {"changed": [each.name for each in changes]}
 
     async def new_admin(self) -> AdminClient:
         """Return a client for one change, which the caller starts and closes."""

@@ -3,7 +3,6 @@
 from ..client.admin import ConfigEntry, ConfigResource
 from ..client.administration.permissions import if_allowed
 from ..protocol.api.describe_configs import ConfigResourceType, ConfigSource
-from ..tasks.formats.retention import warning_about
 from .reading import ClusterReader, Fields
 
 
@@ -15,10 +14,10 @@ async def describe_configs(reader: ClusterReader, resource: ConfigResource) -> l
     found = await if_allowed(admin.describe_configs([resource], include_documentation=True))
     if found is None:
         return None
-    return [_config_row(resource, each) for _, each in sorted(found[resource].items())]
+    return [_config_row(each) for _, each in sorted(found[resource].items())]
 
 
-def _config_row(resource: ConfigResource, entry: ConfigEntry) -> Fields:
+def _config_row(entry: ConfigEntry) -> Fields:
     return {
         "name": entry.name,
         "value": entry.value,
@@ -27,7 +26,6 @@ def _config_row(resource: ConfigResource, entry: ConfigEntry) -> Fields:
         "is_read_only": entry.is_read_only,
         "is_sensitive": entry.is_sensitive,
         "documentation": entry.documentation,
-        "warning": warning_about(resource.name, entry.name),
     }
 
 

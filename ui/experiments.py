@@ -91,11 +91,10 @@ class Experiments:
                 group_id=sandbox.group_ids[0],
                 auto_offset_reset="earliest",
                 isolation_level="read_uncommitted",
-                allow_auto_create_topics=False,
                 heartbeat_interval_ms=500,  # A member learns of a rebalance from its heartbeat.
                 auto_commit_interval_ms=2000,
             ) as consumer:
-                async for _ in consumer:
-                    pass
+                async for record in consumer:
+                    consumer.acknowledge(record)
         except KafkaError as error:
             log.warning("the member of the experiment has stopped: %s", error)

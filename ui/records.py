@@ -20,14 +20,18 @@ from heapq import merge, nlargest
 from math import inf
 from typing import Any, Final, NamedTuple
 
-from ..client.consumer import Consumer, IsolationLevel
+from ..client.consume.arguments import IsolationLevel
+from ..client.consumer import Consumer
 from ..client.errors import KafkaError, KafkaTimeout
 from ..client.record import ConsumerRecord
-from ..client.work.dead_letters.letter import parse_letter
-from ..client.work.dead_letters.topic import DeadLetterTopic
 from ..protocol.batch import Buffer, iterate_batches, read_header
+from ..protocol.envelope import id_in
 from ..protocol.topic_partition import TopicPartition
 from ..registry.decoding import Decoder
+from ..tasks.admin.admin import QueueAdmin
+from ..tasks.admin.job_states import Entry, JobStates
+from ..tasks.formats.instructions import MAX_ID_CHARACTERS
+from ..worker.dead_letters.letter import parse_letter
 from . import content
 from .reading import CLIENT_ID, REQUEST_TIMEOUT_MS, ClusterReader, Fields
 from .span import Offsets, Span, Window, format_offsets, parse_offsets
@@ -181,7 +185,7 @@ class RecordReader:
                         f"reading topic {topic!r} timed out after {MAX_READ_S} s"
                     ) from None
         rows = page.finish(span)
-        problem = await self._mark_resent(topic, rows)
+        problem = await self._mark_letters(topic, rows)
         if rows and consumer.has_seen_transaction:
             problem = await self._mark_uncommitted(topic, rows) or problem
         return {
@@ -232,7 +236,7 @@ class RecordReader:
                 ]
                 # A letter that has only just arrived cannot have been resent.
                 earlier = [row for row in rows if row["offset"] < ends[row["partition"]]]
-                problem = await self._mark_resent(topic, earlier) or problem
+                problem = await self._mark_letters(topic, earlier) or problem
                 yield {
                     "messages": rows,
                     "skipped": skipped,
@@ -241,23 +245,28 @@ class RecordReader:
                 }
                 skipped = 0
 
-    async def _mark_resent(self, topic: str, rows: list[Fields]) -> str | None:
-        """Note in the rows of dead letters whether they were resent; return an error."""
+    async def _mark_letters(self, topic: str, rows: list[Fields]) -> str | None:
+        """Note in the rows of dead letters if they were resent or cancelled; return an error."""
         rows = [row for row in rows if row["dead_letter"]]
         if not rows:
             return None
         try:
             async with asyncio.timeout(MAX_READ_S):
-                resent = await DeadLetterTopic(
-                    topic,
+                async with QueueAdmin(
                     bootstrap_servers=await self._cluster.find_server(),
                     connector=self._cluster.connector,
                     client_id=CLIENT_ID,
-                ).resent_offsets()
+                    request_timeout_ms=REQUEST_TIMEOUT_MS,
+                ) as admin:
+                    letters = await admin.letters_of(topic)
+                resent = await letters.topic.resent_offsets()
         except (KafkaError, TimeoutError, ValueError) as error:
             return f"cannot tell which dead letters were resent: {str(error) or 'timed out'}"
+        states = JobStates(letters.cancelled, resent={topic: resent})
         for row in rows:
-            row["dead_letter"]["is_resent"] = _place(row) in resent
+            letter = row["dead_letter"]
+            state = states.of(Entry(topic, *_place(row), row["timestamp"], letter["job_id"]))
+            letter |= {"is_resent": state is None, "is_cancelled": state == "cancelled"}
         return None
 
     async def _mark_uncommitted(self, topic: str, rows: list[Fields]) -> str | None:
@@ -304,7 +313,6 @@ class RecordReader:
             isolation_level=isolation,
             max_partition_fetch_bytes=PARTITION_FETCH_BYTES,
             max_decompressed_bytes=MAX_DECOMPRESSED_BYTES,
-            allow_auto_create_topics=False,
             request_timeout_ms=REQUEST_TIMEOUT_MS,
             default_api_timeout_ms=REQUEST_TIMEOUT_MS,
         )
@@ -495,7 +503,9 @@ def _letter_row(record: ConsumerRecord) -> Fields | None:
     return {
         "topic": letter.original_topic[:LETTER_CHARACTERS],
         "error": letter.error[:LETTER_CHARACTERS],
+        "job_id": (id_in(record.value) or "")[:MAX_ID_CHARACTERS] or None,
         "is_resent": None,
+        "is_cancelled": None,
     }
 
 

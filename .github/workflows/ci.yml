@@ -20,7 +20,9 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
         with:
-          python-version: "3.14"
+          python-version: | # The last one is the default.
+            3.15
+            3.14
       - uses: actions/setup-java@be666c2fcd27ec809703dec50e508c2fdc7f6654 # v5.2.0
         with:
           distribution: temurin
@@ -38,7 +40,21 @@ jobs:
         run: sudo sysctl kernel.yama.ptrace_scope=0
       - run: bash .ci/run
 
-  # `run` has Python 3.14, because lz4 has no build for 3.15. This job tests the Python of most users.
+  # `run` has the quick tests only with 3.15, and checks the types only for Linux.
+  oldest:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
+        with:
+          python-version: "3.14"
+      - run: make test-quick-uv
+      - run: make check-types PLATFORMS="Darwin Windows"
+
+  # `run` has 3.15 only for the quick tests, because lz4 has no build for it. This job adds others.
   newest:
     runs-on: ubuntu-24.04
     timeout-minutes: 40
@@ -49,8 +65,7 @@ jobs:
       - uses: actions/setup-python@a309ff8b426b58ec0e2a45f0f869d46889d02405 # v6.2.0
         with:
           python-version: "3.15"
-      - run: make test-quick
-      - run: make .venv/.dev # further database drivers
+      - run: make .venv/.dev
       - run: .ci/programs install postgres mariadbd pgbouncer
       - run: .venv/bin/pytest --long tests/django_backend
       - run: .venv/bin/pytest tests/tasks/outbox tests/hosting/system

@@ -1,5 +1,5 @@
 # The long tier of the tests, `make ecosystem`, `make hostile`, `make mutants`, `make sim-liveness`,
-# and a test of the benchmarks.
+# `make test-free-threaded`, and a test of the benchmarks.
 name: Long tests
 
 on:
@@ -18,13 +18,14 @@ jobs:
       fail-fast: false
       matrix:
         # Each of these folders of tests/ has a job, and `rest` runs everything else.
-        part: &folders [broker, chaos, cli, client, compat, damage, ecosystem, kafka, queue_sim, sim, stored, tasks]
+        part: &folders [broker, chaos, cli, client, compat, damage, ecosystem, kafka, queue_sim, sim, stored, tasks, worker]
         include:
           - part: rest
             ignored: *folders
           - part: hostile
           - part: mutants
           - part: liveness
+          - part: free-threaded
           - part: benchmarks
     runs-on: ubuntu-24.04
     timeout-minutes: 240
@@ -60,6 +61,7 @@ jobs:
           case $PART in
             ecosystem | hostile | mutants) make "$PART" ;;
             liveness) make sim-liveness SEEDS=1000 ;;
+            free-threaded) make test-free-threaded ;;
             benchmarks) .ci/programs install redis-server && make bench ARGS=--quick ;;
             rest) .ci/programs install firefox && make test-long ARGS="$IGNORED" ;;
             *) make test-long ARGS="tests/$PART" ;;

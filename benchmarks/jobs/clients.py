@@ -248,8 +248,8 @@ LIBRARIES: Final[dict[str, type[Client]]] = {
     "kafka-python": KafkaPython,
     "confluent-kafka": Confluent,
 }
-Figures = dict[str, float]
-Work = Callable[[Client, Job], Coroutine[None, None, Figures]]
+type Figures = dict[str, float]
+type Work = Callable[[Client, Job], Coroutine[None, None, Figures]]
 
 
 def run(pipe: Connection, work: Work, job: Job) -> Figures:
@@ -328,7 +328,8 @@ async def rebalance(library: Client, job: Job) -> Figures:
     leaves = threading.Event()
 
     async def be_member(index: int) -> None:
-        async with library.opened(library.new_consumer(group_id=job.topic)) as consumer:
+        member = library.new_consumer(group_id=job.topic, enable_auto_commit=True)
+        async with library.opened(member) as consumer:
             while index or not leaves.is_set():
                 await library.read_list(consumer)
                 owned[index] = consumer.assignment()

@@ -11,6 +11,7 @@ model's own methods.
 
 import json
 import os
+import uuid
 import warnings
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterator
@@ -21,8 +22,8 @@ from typing import Any, Final, NamedTuple
 
 from ..process import DEADLINE_S, Meter, memory_bytes
 
-Figures = dict[str, float]
-Convert = Callable[[Any], Any] | None
+type Figures = dict[str, float]
+type Convert = Callable[[Any], Any] | None
 
 TO_JSON: Final[Callable[[object], bytes]] = lambda value: json.dumps(value).encode()  # noqa: E731
 FROM_JSON: Final[Callable[[bytes], Any]] = lambda data: json.loads(data.decode())  # noqa: E731
@@ -115,7 +116,10 @@ class Minikafka(Library):
         return Consumer(self.job.source, value_deserializer=deserializer, **self.reading)
 
     def read(self, consumer: Any) -> Iterator[tuple[bytes, Any]]:
-        return super().read(consumer.start())
+        acknowledge = getattr(consumer, "acknowledge", id)  # The baseline may lack it.
+        for record in consumer.start():
+            acknowledge(record)
+            yield record.key, record.value
 
     def wait(self, sent: Any) -> None:
         sent.result()
@@ -173,7 +177,7 @@ LIBRARIES: Final[dict[str, type[Library]]] = {
     "kafka-python": KafkaPython,
     "confluent-kafka": Confluent,
 }
-Program = Callable[[Library, int], Figures]
+type Program = Callable[[Library, int], Figures]
 
 
 def run(pipe: Connection, program: Program, job: Job) -> Figures:
@@ -205,6 +209,16 @@ def send(library: Library, records: int) -> Figures:
     with _producing(library, TO_JSON, order_of(0)), Meter([os.getpid()]) as meter:
         for number in range(records):
             library.send(key_of(number), order_of(number))
+        library.producer.flush()
+    return _cpu(meter, records)
+
+
+def send_with_uuids(library: Library, records: int) -> Figures:
+    """Send records like `send`, each with a key of its own, which the client has to hash."""
+    keys = [str(uuid.uuid4()).encode() for _ in range(records)]
+    with _producing(library, TO_JSON, order_of(0)), Meter([os.getpid()]) as meter:
+        for number, key in enumerate(keys):
+            library.send(key, order_of(number))
         library.producer.flush()
     return _cpu(meter, records)
 

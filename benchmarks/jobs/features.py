@@ -54,7 +54,7 @@ def send_to_topics(_: Connection, servers: str, count: int) -> None:
 def read_topics(_: Connection, servers: str, count: int) -> None:
     """Read those records in a group."""
     options = {"bootstrap_servers": servers, "group_id": GROUP, "auto_offset_reset": "earliest"}
-    with sync.Consumer(*_topics(count), **options) as consumer:
+    with sync.Consumer(*_topics(count), enable_auto_commit=False, **options) as consumer:
         assert len(list(islice(consumer, count))) == count
         consumer.commit()
 
@@ -74,13 +74,18 @@ def _billing(servers: str) -> sync.Consumer:
 def read_until_end(_: Connection, servers: str, count: int) -> None:
     """Read those orders in a group, up to the end of the topic."""
     with _billing(servers) as consumer:
-        assert sum(1 for _ in consumer.until_end()) == count
+        acknowledge = getattr(consumer, "acknowledge", id)  # The baseline may lack it.
+        assert sum(1 for _ in map(acknowledge, consumer.until_end())) == count
 
 
 def read_batches(_: Connection, servers: str, count: int) -> None:
     """Do the same in batches."""
     with _billing(servers) as consumer:
-        assert sum(map(len, consumer.batches(until_end=True))) == count
+        acknowledge = getattr(consumer, "acknowledge", id)
+        for batch in consumer.batches(until_end=True):
+            count -= len(batch)
+            acknowledge(batch)
+        assert count == 0
 
 
 def send_later(_: Connection, servers: str, count: int) -> None:
@@ -106,8 +111,9 @@ def read_shared(_: Connection, servers: str, count: int) -> None:
         admin.alter_share_group_offsets(GROUP, {TopicPartition(TOPIC, 0): 0})
     options = {"bootstrap_servers": servers, "value_deserializer": FROM_JSON}
     with sync.ShareConsumer(TOPIC, group_id=GROUP, **options) as consumer:
-        assert sum(1 for _ in islice(consumer, count)) == count
-        consumer.commit()
+        for record in islice(consumer, count):
+            consumer.acknowledge(record)
+        assert consumer.commit() == {}
 
 
 def create_groups(_: Connection, servers: str, count: int) -> None:

@@ -13,7 +13,7 @@ LIST_LENGTH: Final = 1000
 EVENT_BYTES: Final = 200
 KEYS: Final = 1000
 
-Function = Callable[[int], Awaitable[None]]
+type Function = Callable[[int], Awaitable[None]]
 
 
 class Place(NamedTuple):

@@ -25,7 +25,7 @@ PREFETCH: Final = 128
 LIST_LENGTH: Final = 100
 FALLBACK: Final = "`share=False`"
 
-Handler = Callable[[float, str], None]
+type Handler = Callable[[float, str], None]
 """Gets the time at which a job was enqueued (`time.monotonic`), and its text."""
 
 

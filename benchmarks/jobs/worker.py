@@ -7,7 +7,7 @@ from multiprocessing.connection import Connection
 from typing import Any, Final, NamedTuple
 
 from minikafka import Consumer, ConsumerRecord, Tasks, Worker
-from minikafka.client.work.runners import Concurrency, slots_of
+from minikafka.worker.runners import Concurrency, slots_of
 
 SLEEP_S: Final = 0.010
 

@@ -58,6 +58,7 @@ SUITE: Final = Suite(
         _case("`for record in consumer`, JSON", everyday.read, 50_000),
         _case("the same, one record in each batch", everyday.read, 6_000, is_batched=False),
         _case("`send`, JSON", everyday.send, 50_000),
+        _case("the same, UUIDs as keys", everyday.send_with_uuids, 50_000),
         _case("`for record in consumer`, typed values", everyday.read_typed, 50_000),
         _case("`send`, typed values", everyday.send_typed, 50_000),
         _case("read, transform and write", everyday.transform, 20_000),

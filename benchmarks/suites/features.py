@@ -47,7 +47,7 @@ class Scene:
         return self.node.target.python.environment | {"MINIKAFKA_BOOTSTRAP": self.node.bootstrap}
 
 
-Step = Callable[[Scene], object]
+type Step = Callable[[Scene], object]
 
 
 def _program(function: Callable[..., None]) -> Step:

@@ -9,8 +9,8 @@ from functools import partial
 from typing import Final
 
 from minikafka import Inline, Pool, Processes, Producer, Tasks, ThreadPerRecord, Threads
-from minikafka.client.work.runners import Concurrency
 from minikafka.protocol.records import BatchBuilder
+from minikafka.worker.runners import Concurrency
 
 from ..cluster import Cluster
 from ..jobs import worker

@@ -721,8 +721,9 @@ class BrokerConfig:
         600_000, "interval between checks for expired group offsets", minimum=1
     )
     offsets_retention_minutes: int = option(
-        7 * 24 * 60,
-        "retention time of committed offsets after the group has become empty",
+        MAX_INT32,
+        "retention time of committed offsets after the group has become empty; unless it is set, "
+        "offsets expire only if there are very many unused groups (Kafka: 7 days)",
         minimum=1,
     )
     offsets_topic_num_partitions: int = option(

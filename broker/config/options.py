@@ -145,7 +145,7 @@ def read_options(config_class: type, values: Mapping[str, str | None]) -> dict[s
 def canonical_texts(config_class: type, values: Mapping[str, str | None]) -> dict[str, str]:
     """Return the same options, each value written as `option_text` does; raises ConfigError.
 
-    The metadata log stores this form, since older nodes accept fewer ways to write a value.
+    The metadata log stores this form, and DescribeConfigs returns it.
     """
     arguments = read_options(config_class, values)
     return {option_name(field): option_text(value) for field, value in arguments.items()}

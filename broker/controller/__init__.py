@@ -19,6 +19,7 @@ command            what a command returns; the commands are in
 partitions         chooses leader, ISR and ELR after each change, also when a broker fails
 log_ends           which replica has the longest log, if none is in sync
 deletions          keeps a deleted topic's name unused until all brokers know of the deletion
+leases             which brokers may still serve, although they are fenced
 faults             takes damaged and full replicas out of the ISR
 replica_limits     refuses more replicas than a broker can keep open
 clocks             the time on which the clocks of the nodes agree

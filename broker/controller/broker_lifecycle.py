@@ -14,9 +14,10 @@
     (session expired)        change_broker_state
     (every five minutes)     balance
 
-This module runs `brokers.Liveness`. The sessions begin when this node becomes the active controller
-and end when it resigns; other controllers refuse the requests. There is one timer for the next
-session that expires, and one for the balance.
+This module runs `brokers.Liveness` and `leases.Leases`. The sessions begin when this node becomes
+the active controller and end when it resigns; other controllers refuse the requests. There is one
+timer for the next session that expires, and one for the balance. The end of a lease needs none,
+because the heartbeats of this node's own broker make the controller look again.
 """
 
 import asyncio
@@ -69,6 +70,7 @@ from .elections import balance, elect_longest_logs
 from .faults import remove_faulty
 from .features import upgrade_format
 from .isr import alter_partition
+from .leases import Leases
 from .producer_ids import MAX_SKIPPED_IDS, PRODUCER_IDS_PER_BLOCK, reserve_producer_ids
 from .restores import skip_leader_epochs
 from .topics import NewTopic, create_internal_topic, create_topic
@@ -90,6 +92,7 @@ class BrokerLifecycle:
         self._live = live
         self._node_id = node_id
         self._liveness: Liveness | None = None
+        self._leases = self._new_leases()
         self._predecessor_id = NO_NODE
         """The previous controller, unless its process is known to have ended."""
         self._clocks = Clocks()
@@ -107,6 +110,7 @@ class BrokerLifecycle:
             ReserveProducerIds: self._reserve_producer_ids,
             AutoCreateTopics: self._create_topics,
         }
+        controller.brokers_behind = lambda offset: self._leases.brokers_behind(offset, _now_ms())
         controller.on_activated.append(self.begin)
         controller.on_resigned.append(self.end)
         controller.on_connection_closed.append(self._on_connection_closed)
@@ -120,6 +124,8 @@ class BrokerLifecycle:
         self._liveness = Liveness(self._live.config.broker_session_timeout_ms)
         image = self._controller.image
         offset = self._controller.committed_offset - 1
+        self._leases = self._new_leases()
+        self._leases.note_brokers(offset, _now_ms())
         ended, former_id = self._controller.ended_voters, image.former_controller_id
         self._predecessor_id = NO_NODE if former_id in (self._node_id, *ended) else former_id
         for broker_id, broker in sorted(image.brokers.items()):
@@ -127,6 +133,11 @@ class BrokerLifecycle:
             self._open_session(self._liveness, broker, offset, is_lost=is_lost)
         self._schedule_fencing()
         self._schedule_balancing()
+
+    def _new_leases(self) -> Leases:
+        voters = self._controller.voters.keys() or {self._node_id}
+        timeout_ms = self._live.config.broker_session_timeout_ms
+        return Leases(self._controller.image, self._node_id, voters, timeout_ms)
 
     def end(self) -> None:
         """Stop: this node is no longer the active controller, or shuts down."""
@@ -181,7 +192,8 @@ class BrokerLifecycle:
         if error_code:
             return _refusal(error_code)
         self._schedule_fencing()
-        self._controller.note_applied(request.broker_id, request.metadata_offset)
+        self._leases.note_applied(request.broker_id, request.metadata_offset, _now_ms())
+        self._controller.note_heartbeat()
         self._controller.replica_limits.by_broker[request.broker_id] = request.max_replicas
         cluster_time_ms = self._compare_clock(request)
         # The broker sends no heartbeat while it waits, so a slow commit would use up its session.
@@ -317,6 +329,7 @@ class BrokerLifecycle:
                 self._liveness.forget(record.broker_id)
             case _:
                 return
+        self._leases.note_brokers(offset, _now_ms())
         self._schedule_fencing()
 
     def _open_session(

@@ -253,7 +253,7 @@ class Liveness:
         return [StateChange(broker_id, session.epoch, state, reason)]
 
 
-PartitionUpdate = Callable[[PartitionImage, PartitionRules], PartitionImage]
+type PartitionUpdate = Callable[[PartitionImage, PartitionRules], PartitionImage]
 
 
 def register_broker(

@@ -56,6 +56,6 @@ def create_cluster(cluster_id: str, broker_id: int, voters: Iterable[int]) -> Co
     return CommandResult([record])
 
 
-Command = Callable[[Image], CommandResult]
+type Command = Callable[[Image], CommandResult]
 """Returns the records that change the given image of the cluster."""
-LongCommand = Callable[[Image], Steps[CommandResult]]
+type LongCommand = Callable[[Image], Steps[CommandResult]]

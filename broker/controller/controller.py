@@ -82,15 +82,15 @@ MAX_DECISION_MS = 120_000
 """Maximum time to wait for a controller that is slow; longer than clients wait by default."""
 DECISION_CHECK_S = 0.1
 NAME_WAIT_S = 25.0
-"""Maximum time for which a new topic waits for its name; see `deletions.py`. A silent broker is
-fenced long before, and most clients wait 30 s for a response."""
+"""Maximum time for which a new topic waits for its name; see `deletions.py`. A silent broker has
+stopped serving after about 19 s, and most clients wait 30 s for a response."""
 MAX_EPOCH = 2**31 - 2
 """The highest epoch accepted from another node. Batches store the epoch in 32 bits, and there must
 always be a next one."""
 log = logging.getLogger("minikafka.controller")
-Listener = Callable[[MetadataRecord, int], None]
+type Listener = Callable[[MetadataRecord, int], None]
 """Called with a committed record and its offset."""
-RequestHandler = Callable[[Any, Any], Awaitable[Any]]
+type RequestHandler = Callable[[Any, Any], Awaitable[Any]]
 """Called with a request of `protocol.control` and its connection, which is None if the request is
 from this node. Returns the response."""
 
@@ -133,6 +133,8 @@ class Controller:
         """Awaited with a few committed records, before the listeners are called for them."""
         self.amend: Callable[[CommandResult], CommandResult] | None = None
         """Changes the result of each command, for the test kit."""
+        self.brokers_behind: Callable[[int], list[int]] = lambda _: []
+        """Returns the brokers that may serve although they have not applied a metadata offset."""
         self.listeners: list[Listener] = []
         """Called for each committed metadata record, in order, after the image has applied it."""
         self.on_activated: list[Callable[[], None]] = []
@@ -155,7 +157,7 @@ class Controller:
         self.quorum = quorum
         self._log = log
         self._snapshots = snapshots
-        self._deletions = Deletions(self.image, config.node_id, 0)
+        self._deletions = Deletions(self.image, 0)
         self._high_watermark = 0
         self._applied_offset = 0
         self._applied_epoch = -1
@@ -234,7 +236,7 @@ class Controller:
             await self._create_peers().wait_for_voters()
             await self._new_repair().repair_unloaded(unloaded, is_end_saved=is_end_saved)
 
-    def _new_repair(self) -> "MetadataRepair":
+    def _new_repair(self) -> MetadataRepair:
         from ..repair.metadata import MetadataRepair  # Imported on use, for a fast start.
 
         return MetadataRepair(self._log, self.quorum.state, self._peers, self._config.node_id)
@@ -391,11 +393,11 @@ class Controller:
 
     def _unaware_brokers(self, records: Sequence[MetadataRecord]) -> list[int]:
         is_deciding = self.is_active and not self._config.is_standalone
-        return self._deletions.unaware_brokers(records) if is_deciding else []
+        offset = self._deletions.awaited_offset(records) if is_deciding else None
+        return [] if offset is None else self.brokers_behind(offset)
 
-    def note_applied(self, broker_id: int, offset: int) -> None:
-        """Note that a broker has applied the metadata up to and including this offset."""
-        self._deletions.note_applied(broker_id, offset)
+    def note_heartbeat(self) -> None:
+        """Let the commands that wait for a name check `brokers_behind` again."""
         self._notify_waiters()
 
     async def submit_own(self, command: Command | LongCommand) -> CommandResult:
@@ -461,7 +463,7 @@ class Controller:
         self._before_request()
         match request:
             case WhoVotes(keep_alive, release):
-                if error := refuse_release(release, self._config.last_release):
+                if error := refuse_release(release):
                     return Refused("UNSUPPORTED_VERSION", error)
                 voters = self._config.voters if self._peers is None else self._peers.voters
                 addresses = (VoterAddress(each, *voters[each]) for each in sorted(voters))
@@ -809,7 +811,7 @@ class Controller:
 
     def _activate(self) -> None:
         self.is_active = True
-        self._deletions = Deletions(self.image, self._config.node_id, self.committed_offset - 1)
+        self._deletions = Deletions(self.image, self.committed_offset - 1)
         self._admit_voter(self.quorum.me)
         for listener in self.on_activated:
             listener()

@@ -3,8 +3,8 @@
 Many requests name a topic without its id. A broker whose metadata is behind would take them for
 requests about a deleted topic with that name: it would return that topic's committed offsets and
 records, and accept records that are then deleted. So the active controller reuses a name only when
-each broker has applied the deletion, or is fenced. A fenced broker returns only after it has caught
-up. Kafka does not wait for this.
+each broker has applied the deletion, or can no longer serve (`leases.py`). A fenced broker serves
+again only after it has caught up. Kafka does not wait for this.
 """
 
 from collections.abc import Iterable
@@ -18,17 +18,14 @@ MAX_NAMES = 1000
 
 
 class Deletions:
-    """What the controller on `node_id` knows since it became active at this metadata offset."""
+    """What the controller knows since it became active at this metadata offset."""
 
-    def __init__(self, image: Image, node_id: int, offset: int) -> None:
+    def __init__(self, image: Image, offset: int) -> None:
         self._image = image
-        self._node_id = node_id
         self._offsets: dict[str, int] = {}
         """The metadata offset of the last deletion, by topic name."""
         self._earlier_offset = offset
         """All other deletions are at or before this offset."""
-        self._applied: dict[int, int] = {}
-        """The last metadata offset that each broker has reported."""
 
     def note_deletion(self, topic_id: bytes, offset: int) -> None:
         """Note a deletion that the image has applied."""
@@ -37,18 +34,11 @@ class Deletions:
         if (name := self._image.deleted_topics.get(topic_id)) is not None:
             self._offsets[name] = offset
 
-    def note_applied(self, broker_id: int, offset: int) -> None:
-        """Note the metadata offset in a broker's heartbeat."""
-        self._applied[broker_id] = offset
-
-    def unaware_brokers(self, records: Iterable[MetadataRecord]) -> list[int]:
-        """Return the brokers that may still have an earlier topic with a name that is reused."""
-        offsets = [
+    def awaited_offset(self, records: Iterable[MetadataRecord]) -> int | None:
+        """Return the offset of the last deletion whose name these records reuse, if any."""
+        offsets = (
             self._offsets.get(each.name, self._earlier_offset)
             for each in records
             if isinstance(each, TopicCreated) and each.name in self._image.deleted_names
-        ]
-        if not offsets:
-            return []
-        others = filter(self._image.is_alive, sorted(self._image.brokers.keys() - {self._node_id}))
-        return [each for each in others if self._applied.get(each, -1) < max(offsets)]
+        )
+        return max(offsets, default=None)

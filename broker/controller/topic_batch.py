@@ -19,7 +19,7 @@ MAX_BATCH_BYTES = 32 << 10
 TOPIC_WORK = 8
 """To decide on a topic takes as long as this many entries of `runtime.steps`."""
 
-Change = tuple[str, Callable[[Image], CommandResult]]
+type Change = tuple[str, Callable[[Image], CommandResult]]
 """The name of a topic, and the command that creates or deletes it."""
 
 

@@ -50,7 +50,7 @@ class NewPartitions:
 
 
 def create_topic(
-    image: Image, config: BrokerConfig, topic: NewTopic, random: "Random"
+    image: Image, config: BrokerConfig, topic: NewTopic, random: Random
 ) -> CommandResult:
     """Create a topic and its partitions; `value` of the result is the topic id."""
     refused = _check_name(image, config, topic.name) or _check_size(image, config, topic)
@@ -108,7 +108,7 @@ def create_partitions(image: Image, new: NewPartitions) -> CommandResult:
 
 
 def create_internal_topic(
-    image: Image, config: BrokerConfig, name: str, random: "Random"
+    image: Image, config: BrokerConfig, name: str, random: Random
 ) -> CommandResult:
     """Create the topic of a coordinator; clients cannot create it themselves."""
     partitions, replication_factor, configs = INTERNAL_TOPICS[name].options(config)
@@ -116,19 +116,6 @@ def create_internal_topic(
         config = replace(config, default_replication_factor=replication_factor)
     configs = {"cleanup.policy": "compact", "compression.type": "producer", **configs}
     return create_topic(image, config, NewTopic(name, partitions, configs=configs), random)
-
-
-def refuse_coordinator(image: Image, topic: str) -> tuple[ErrorCode, str] | None:
-    """Return the reason why this cluster cannot use the coordinator of an internal topic."""
-    feature = INTERNAL_TOPICS[topic].feature
-    if feature is None:
-        return None
-    brokers = sorted(image.brokers.items())
-    old = ", ".join(str(number) for number, each in brokers if feature.name not in each.features)
-    if not old:
-        return None
-    message = f"{feature.subject} need a newer release on broker {old}: upgrade or unregister it"
-    return feature.error_code, message
 
 
 def delete_topic(image: Image, topic_id: bytes) -> CommandResult:
@@ -250,7 +237,7 @@ def _check_additions(
 
 
 def _replica_assignments(
-    image: Image, config: BrokerConfig, topic: NewTopic, random: "Random"
+    image: Image, config: BrokerConfig, topic: NewTopic, random: Random
 ) -> Mapping[int, tuple[int, ...]]:
     """Return the replicas of each partition: those that the client chose, or placed in turn."""
     if topic.assignments:
@@ -307,7 +294,7 @@ def _initial_configs(
     return configs
 
 
-def _random_uuid(random: "Random") -> bytes:
+def _random_uuid(random: Random) -> bytes:
     """Return a random UUID (version 4, RFC 9562)."""
     value = random.getrandbits(128)
     value = value & ~(0xF << 76) | 4 << 76

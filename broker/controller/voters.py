@@ -14,7 +14,7 @@ from ..raft.messages import NO_NODE, ReplicaKey
 from ..raft.records import MetadataRecord, VoterRemoved
 from ..raft.voters import majority_of, voter_pinned
 from .command import CommandResult
-from .features import FORMAT_WITH_ADDED_VOTERS, FORMAT_WITH_VOTER_CHANGES, nodes_without
+from .features import FORMAT_WITH_ADDED_VOTERS, FORMAT_WITH_VOTER_CHANGES
 from .partitions import all_partitions, change_records
 from .restores import moved_epoch
 
@@ -65,10 +65,6 @@ def _why_not_add(image: Image, own_id: int, added: list[int]) -> str | None:
     if unknown := [each for each in added if each not in image.brokers]:
         return (
             f"node {unknown[0]} is not a broker of its cluster; start that node with --join first"
-        )
-    if old := nodes_without(FORMAT_WITH_ADDED_VOTERS, image, ()) - {own_id}:
-        return (
-            f"node {min(old)} last ran a release that cannot add voters; upgrade and start it first"
         )
     return None
 

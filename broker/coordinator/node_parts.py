@@ -29,9 +29,9 @@ class NodeParts:
     """What all coordinators of a node share."""
 
     config: BrokerConfig
-    image: "Image"
+    image: Image
     """The cluster's metadata, which is always up to date."""
-    group_config: "Callable[[str], GroupConfig]"
+    group_config: Callable[[str], GroupConfig]
     """Returns the current options of a group by its id."""
     replicas: ReplicaManager
     confirmations: Confirmations
@@ -56,10 +56,10 @@ class NodeParts:
     """The number of generations or target assignments on this node, by the type of the group."""
     background: Background = field(default_factory=Background)
     """Runs the work that concerns all keys of a shard, such as loading and expiration."""
-    _brokers: "Brokers | None" = field(default=None, init=False)
+    _brokers: Brokers | None = field(default=None, init=False)
 
     @property
-    def brokers(self) -> "Brokers":
+    def brokers(self) -> Brokers:
         """Sends requests to other brokers; the first use creates it."""
         if self._brokers is None:
             from ..peers.addresses import peer_address  # Imported on use, for a fast start.

@@ -9,16 +9,12 @@ The classes are in higher layers: `requests/coordinators.py` has the one for eac
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
-from ...protocol.errors import ErrorCode
 from ...protocol.lazy_dataclass import dataclass
 from ..config.broker import BrokerConfig
 
 OFFSETS_TOPIC: Final = "__consumer_offsets"
 TRANSACTIONS_TOPIC: Final = "__transaction_state"
 SHARE_STATE_TOPIC: Final = "__share_group_state"
-TRANSACTION_VERSION: Final = "transaction.version"
-GROUP_VERSION: Final = "group.version"
-SHARE_VERSION: Final = "share.version"
 
 
 class TopicOptions(NamedTuple):
@@ -30,16 +26,6 @@ class TopicOptions(NamedTuple):
     configs: Mapping[str, str]
 
 
-class NeededFeature(NamedTuple):
-    """A feature that all brokers must support, because any of them may become the coordinator."""
-
-    name: str
-    subject: str
-    """What needs the feature, in the plural, for the error message."""
-    error_code: ErrorCode
-    """The error of FindCoordinator while a broker lacks the feature."""
-
-
 @dataclass(frozen=True, slots=True)
 class InternalTopic:
     """The registration of a coordinator."""
@@ -47,7 +33,6 @@ class InternalTopic:
     key_type: int
     """The type of its keys in FindCoordinator."""
     options: Callable[[BrokerConfig], TopicOptions]
-    feature: NeededFeature | None = None
 
 
 def _offsets_options(config: BrokerConfig) -> TopicOptions:
@@ -81,19 +66,8 @@ def _share_state_options(config: BrokerConfig) -> TopicOptions:
 
 INTERNAL_TOPICS: Final[dict[str, InternalTopic]] = {
     OFFSETS_TOPIC: InternalTopic(key_type=0, options=_offsets_options),
-    TRANSACTIONS_TOPIC: InternalTopic(
-        key_type=1,
-        options=_transactions_options,
-        # This error ends a producer at once; after others, it would retry forever.
-        feature=NeededFeature(
-            TRANSACTION_VERSION, "transactions", ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-        ),
-    ),
-    SHARE_STATE_TOPIC: InternalTopic(
-        key_type=2,
-        options=_share_state_options,
-        feature=NeededFeature(SHARE_VERSION, "share groups", ErrorCode.COORDINATOR_NOT_AVAILABLE),
-    ),
+    TRANSACTIONS_TOPIC: InternalTopic(key_type=1, options=_transactions_options),
+    SHARE_STATE_TOPIC: InternalTopic(key_type=2, options=_share_state_options),
 }
 
 

@@ -52,14 +52,12 @@ class GroupCoordinator(Coordinator[GroupShard]):
         super().__init__(parts, regular_work, parts.group_loop)
         self.classic = ClassicGroups(parts, self._shard_of)
         self.offsets = OffsetManager(parts, self._shard_of)
-        self._expiration_clock = parts.expiration_clock
-        self._retention_ms = parts.config.offsets_retention_minutes * 60_000
         self._parts = parts
         self._modern: dict[str, ModernGroups[Any]] = {}
         """The parts that were needed so far, by the type of their groups."""
 
     @cached_property
-    def consumer(self) -> "ConsumerGroups":
+    def consumer(self) -> ConsumerGroups:
         """Serves the members of consumer groups."""
         from .consumer.service import ConsumerGroups  # Imported on use, for a fast start.
 
@@ -67,14 +65,14 @@ class GroupCoordinator(Coordinator[GroupShard]):
         return groups
 
     @cached_property
-    def share(self) -> "ShareGroups":
+    def share(self) -> ShareGroups:
         """Serves the members of share groups."""
         from .share.service import ShareGroups  # Imported on use, for a fast start.
 
         groups = self._modern["share"] = ShareGroups(self._parts, self._shard_of)
         return groups
 
-    def classic_of(self, group_id: str) -> "ClassicGroups | ConsumerGroups":
+    def classic_of(self, group_id: str) -> ClassicGroups | ConsumerGroups:
         """Return the part that serves a request of the classic protocol for this group."""
         if "consumer" in self._modern:
             state = self.find(group_id)
@@ -134,10 +132,7 @@ class GroupCoordinator(Coordinator[GroupShard]):
 
     def expire(self) -> None:
         """Start to delete expired committed offsets, and groups without members and offsets."""
-        self._sweep(self._expire_in)
-
-    def _expire_in(self, shard: GroupShard) -> Steps[None]:
-        return self.offsets.expire(shard, self._expiration_clock.before_ms(self._retention_ms))
+        self._sweep(self.offsets.expire)
 
     def _new_shard(self, partition: Partition) -> GroupShard:
         image, new_group, restore = self._parts.image, self.classic.new_group, self._restore_modern

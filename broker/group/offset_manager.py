@@ -2,6 +2,10 @@
 
 The group decides who may commit, and which topics it uses (`kind.py`). A group ends with its
 offsets: it is deleted when it has neither members nor offsets, or on request.
+
+A group that has lost its offsets repeats or skips records, and no age shows that a group will not
+return. So unless `offsets.retention.minutes` is set, the number of unused groups is limited instead
+of their age. That limit is only for programs that leave a new group behind at each start.
 """
 
 import logging
@@ -19,6 +23,10 @@ from .shard import FindShard, GroupShard, GroupState
 
 OFFSETS_PER_BATCH = 30
 """The number of offsets that are deleted together; names of any length fit into one batch."""
+KEPT_GROUPS = 5000
+"""The number of groups without members that keep their offsets at any age, in each shard."""
+SURPLUS_RETENTION_MS = 7 * 24 * 3_600_000
+"""The retention of further groups: Kafka's default, so that none expires sooner than there."""
 
 log = logging.getLogger("minikafka.group")
 
@@ -29,6 +37,9 @@ class OffsetManager:
     def __init__(self, parts: NodeParts, shard_of: FindShard) -> None:
         self._topic_ids = parts.image.topic_names
         self._loop = parts.group_loop
+        self._expiration_clock = parts.expiration_clock
+        self._retention_ms = parts.config.offsets_retention_minutes * 60_000
+        self._limits_groups = "offsets.retention.minutes" not in parts.config.texts_set()
         self._shard_of = shard_of
 
     def commit(
@@ -143,9 +154,17 @@ class OffsetManager:
             shard.topic_ids -= deleted
             yield from shard.sweep(shard.groups, visit)
 
-    def expire(self, shard: GroupShard, before_ms: int) -> Steps[None]:
-        """Delete offsets that are unused since `before_ms`, and groups that have nothing left."""
-        return shard.sweep(shard.groups, lambda group_id: self._expire(shard, group_id, before_ms))
+    def expire(self, shard: GroupShard) -> Steps[None]:
+        """Delete offsets that were unused for their retention, and groups with nothing left."""
+        surplus = (yield from _surplus_groups(shard)) if self._limits_groups else set[str]()
+        before_ms = self._expiration_clock.before_ms(self._retention_ms)
+        surplus_before_ms = self._expiration_clock.before_ms(SURPLUS_RETENTION_MS)
+
+        def visit(group_id: str) -> list[Write]:
+            limit_ms = surplus_before_ms if group_id in surplus else before_ms
+            return self._expire(shard, group_id, limit_ms)
+
+        yield from shard.sweep(shard.groups, visit)
 
     def _expire(self, shard: GroupShard, group_id: str, before_ms: int) -> list[Write]:
         if (state := shard.groups.get(group_id)) is None:
@@ -178,6 +197,28 @@ class OffsetManager:
             return shard
         state = shard.groups.get(group_id)
         return ErrorCode.GROUP_ID_NOT_FOUND if state is None else (shard, state)
+
+
+def _surplus_groups(shard: GroupShard) -> Steps[set[str]]:
+    """Return the groups without members, except the KEPT_GROUPS that have committed last."""
+    if len(shard.groups) <= KEPT_GROUPS:
+        return set()
+    last_commits_ms: dict[str, int] = {}
+    for state in list(shard.groups.values()):
+        offsets = state.offsets.newest().values()
+        if offsets and state.group.is_empty:
+            last_commits_ms[state.group.group_id] = max(each.timestamp_ms for each in offsets)
+        yield 1 + len(offsets)
+    surplus = sorted(last_commits_ms, key=last_commits_ms.__getitem__)[:-KEPT_GROUPS]
+    if surplus:
+        log.warning(
+            "a partition of __consumer_offsets has more than %d groups without members, so those "
+            "with the oldest commits, such as %s, lose their offsets after 7 days without use: "
+            "delete abandoned groups, or set offsets.retention.minutes",
+            KEPT_GROUPS,
+            loggable(surplus[0]),
+        )
+    return set(surplus)
 
 
 def _append(shard: GroupShard, writes: Sequence[Write], done: Done) -> None:

@@ -19,8 +19,8 @@ from ..metadata.image import Image
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 
-Targets = dict[TopicPartition, tuple[int, ...] | None]
-Outcomes = dict[TopicPartition, Refusal | None]
+type Targets = dict[TopicPartition, tuple[int, ...] | None]
+type Outcomes = dict[TopicPartition, Refusal | None]
 
 
 async def handle(

@@ -22,7 +22,6 @@ from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, GROUP, TOPIC, Access
 from ..runtime.step_type import Steps
-from .shared.consumer_groups import refuse_unless_enabled
 
 
 def handle(
@@ -45,7 +44,6 @@ def _describe(
     group = (
         context.groups.consumer.find(group_id) if group_id else Refusal(ErrorCode.INVALID_GROUP_ID)
     )
-    group = refuse_unless_enabled(context) or group
     if isinstance(group, Refusal):
         return _failed(group_id, group)
     members = [_member(each, context.controller.image) for each in group.members.values()]

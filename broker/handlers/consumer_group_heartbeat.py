@@ -21,7 +21,6 @@ from ..group.modern.records import by_topic, partition_ids
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..requests.permissions import DESCRIBE, TOPIC
-from .shared.consumer_groups import refuse_unless_enabled
 
 FIRST_VERSION_WITH_OWN_ID = 1
 UNCHANGED_TIMEOUT = -1
@@ -39,7 +38,7 @@ def handle(exchange: Exchange, request: ConsumerGroupHeartbeatRequest, context: 
             request.group_id, lambda code: answer(reply if code == error else Refusal(code)), error
         )
 
-    if refusal := refuse_unless_enabled(context) or _check(request, exchange, context):
+    if refusal := _check(request, exchange, context):
         answer(refusal)
         return
     names, owned = request.subscribed_topic_names, request.topic_partitions

@@ -29,7 +29,7 @@ from ..requests.permissions import DESCRIBE_CONFIGS, TOPIC
 from .shared.configs import ConfigEntry, topic_entries
 from .shared.topics import change_topics
 
-Describe = Callable[[tuple[tuple[str, str], ...]], list[CreateTopicsResponseConfig]]
+type Describe = Callable[[tuple[tuple[str, str], ...]], list[CreateTopicsResponseConfig]]
 """Returns all configs of a topic that has these configs of its own."""
 
 log = logging.getLogger("minikafka.create_topics")

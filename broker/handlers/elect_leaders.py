@@ -26,7 +26,7 @@ from ..requests.exchange import Exchange
 
 REPORT_CHECKS = 20
 REPORT_CHECK_INTERVAL_S = 0.1
-Outcomes = dict[TopicPartition, ErrorCode]
+type Outcomes = dict[TopicPartition, ErrorCode]
 _ELECTIONS: Mapping[int, Election] = {
     ElectionType.PREFERRED: Election.PREFERRED,
     ElectionType.UNCLEAN: Election.UNCLEAN,

@@ -3,8 +3,7 @@
 `coordinator/registry.py` has the topic for each type of key.
 
 The first request creates the topic. While this is impossible, or the partition has no leader, the
-response is COORDINATOR_NOT_AVAILABLE, and the client retries. If a registered broker lacks the
-feature of that coordinator, the registry has the error.
+response is COORDINATOR_NOT_AVAILABLE, and the client retries.
 """
 
 import re
@@ -18,7 +17,6 @@ from ...protocol.api.find_coordinator import (
     FindCoordinatorResponse,
 )
 from ...protocol.errors import ErrorCode
-from ..controller.topics import refuse_coordinator
 from ..coordinator.registry import find_topic_of
 from ..peers.leaders import find_partition_of
 from ..raft.messages import NO_NODE
@@ -51,7 +49,7 @@ def handle(
         exchange.close("this broker cannot store new metadata, so its own may be out of date")
         return None
     image, name = context.controller.image, find_topic_of(request.key_type)
-    if name is None or name in image.topics or _refuse(name, context) is not None:
+    if name is None or name in image.topics:
         return _answer(exchange, request, context)
     return _create_and_answer(name, exchange, request, context)
 
@@ -83,13 +81,11 @@ def _answer(
 
 def _find(key: str, key_type: int, exchange: Exchange, context: Context) -> Coordinator:
     name = find_topic_of(key_type)
-    refused = _refuse(name, context)
+    if name is None:
+        return _invalid(key, NO_SUCH_KIND)
     if key_type == SHARE_GROUP and not re.fullmatch(SHARE_KEY, key):
-        refused = ErrorCode.INVALID_REQUEST, "the key must be GROUP:TOPIC_ID:PARTITION"
-    if refused is not None:
-        error, message = refused
-        return Coordinator(key=key, error_code=error, error_message=message)
-    partition = find_partition_of(context.controller.image, name or "", key)
+        return _invalid(key, "the key must be GROUP:TOPIC_ID:PARTITION")
+    partition = find_partition_of(context.controller.image, name, key)
     broker_id = NO_NODE if partition is None else likely_leader(partition, exchange, context)
     endpoint = alive_endpoint(broker_id, exchange, context)
     is_unfit = broker_id == context.config.node_id and context.replicas.lacks_metadata()
@@ -100,8 +96,5 @@ def _find(key: str, key_type: int, exchange: Exchange, context: Context) -> Coor
     return Coordinator(key=key, node_id=node_id, host=host, port=port)
 
 
-def _refuse(name: str | None, context: Context) -> tuple[ErrorCode, str] | None:
-    """Return the reason why there are no coordinators; `name` is None for an unknown key type."""
-    if name is None:
-        return ErrorCode.INVALID_REQUEST, NO_SUCH_KIND
-    return refuse_coordinator(context.controller.image, name)
+def _invalid(key: str, message: str) -> Coordinator:
+    return Coordinator(key=key, error_code=ErrorCode.INVALID_REQUEST, error_message=message)

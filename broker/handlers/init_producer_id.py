@@ -14,9 +14,7 @@ from typing import Any
 from ...protocol.api import ApiKey
 from ...protocol.api.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from ...protocol.errors import ErrorCode
-from ..controller.topics import refuse_coordinator
 from ..coordinator.errors import for_client
-from ..coordinator.registry import TRANSACTIONS_TOPIC
 from ..requests.context import Context
 from ..requests.exchange import Exchange
 from ..transaction.transaction import ProducerEpoch
@@ -34,8 +32,6 @@ def handle(
         return _refuse(ErrorCode.INVALID_REQUEST)
     if request.transactional_id is None:
         return _give(context)
-    if refuse_coordinator(context.controller.image, TRANSACTIONS_TOPIC) is not None:
-        return _refuse(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
 
     def done(error: ErrorCode, producer: ProducerEpoch) -> None:
         exchange.answer(

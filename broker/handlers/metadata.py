@@ -39,7 +39,7 @@ FIRST_VERSION_WITH_NULL_NAME = 12
 MAX_NAMED = 10_000
 MAX_CREATED = 100
 
-Found = TopicImage | MetadataResponseTopic
+type Found = TopicImage | MetadataResponseTopic
 """A topic to describe, or the error for it."""
 
 

@@ -5,14 +5,14 @@
      1     after the write
     -1     when all in-sync replicas have the batch; with `--flush fsync` on disk
 
-`handle` only checks and stages the batches. They are written at the end of the event, together with
-those of all other requests that have arrived. `ProduceWait` then responds, or waits for the next
-flush and for followers. If the batches of one request take longer than a time slice, the remaining
-ones follow in later turns, and the connection's next requests wait for them.
+`handle` only checks and stages the batches. They are written together with those of other requests
+that have arrived (`network/scheduler.py`). `ProduceWait` then responds, or waits for the next flush
+and for followers. If the batches of one request take longer than a time slice, the remaining ones
+follow in later turns, and the connection's next requests wait for them.
 
 NOT_LEADER_OR_FOLLOWER means that another broker leads the partition; the response names it. If the
 leader changes while a batch waits for acknowledgements, the batch may be stored or not. A leader
-rules out a successor before it responds with OUT_OF_ORDER_SEQUENCE_NUMBER.
+rules out a successor before it refuses or defers a batch that is out of order.
 """
 
 import logging
@@ -34,8 +34,10 @@ from ...protocol.api.produce import (
 from ...protocol.batch import CODEC_MASK, CRC_END, TRANSACTIONAL_BIT
 from ...protocol.compression import CompressionType
 from ...protocol.errors import ErrorCode
+from ...protocol.primitives import Buffer
 from ..config.options import shown
 from ..coordinator.registry import INTERNAL_TOPICS
+from ..replica.appending import OutOfOrder
 from ..replica.partition import AppendResult, Partition
 from ..requests.context import Context
 from ..requests.exchange import Exchange
@@ -49,7 +51,6 @@ FIRST_VERSION_WITH_ZSTD = 7
 ATTRIBUTES_LOW_BYTE = CRC_END + 1
 
 _NOT_LEADER = int(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-_OUT_OF_ORDER = ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
 _NOT_LOGGED = (
     ErrorCode.NOT_LEADER_OR_FOLLOWER,
     ErrorCode.KAFKA_STORAGE_ERROR,
@@ -68,7 +69,7 @@ _UNKNOWN = (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
 log = logging.getLogger("minikafka.produce")
 
-Result = tuple[int, Partition | None, AppendResult]
+type Result = tuple[int, Partition | None, AppendResult]
 """Index of the partition, the partition if the batch was staged there, and the result of the
 append."""
 
@@ -82,13 +83,14 @@ def handle(
     """Pass each batch to its partition, and respond when all are acknowledged.
 
     Not every request comes here: one that differs from an earlier one only in its partition and
-    batch takes `shared/produce_shortcut.py`. So put a check of the records into
-    `replica/batch_checks.py::refuse_batch`, which sees every batch.
+    batch takes `shared/produce_shortcut.py`. Both paths call `find_writable`, which checks the
+    request, and `replica/batch_checks.py::refuse_batch`, which checks the records.
 
     `wait` already has results if the request continues after a request to the coordinator of its
     transaction, see `shared/produce_transaction.py`.
     """
     if wait is None:
+        exchange.session.is_producer = True
         if request.transactional_id is not None and _begins_transaction(exchange, request, context):
             return
         wait = ProduceWait(exchange, request.acks, context)
@@ -105,9 +107,9 @@ def _append_batches(
         results = wait.add_topic(topic.name, topic.topic_id)
         for data in topic.partition_data:
             yield  # Other clients may run here.
-            found = _find_writable(exchange.version, request, topic, data, context)
+            batch: Any = data.records
+            found = find_writable(exchange.version, request, topic, data.index, batch, context)
             if isinstance(found, Partition):
-                batch: Any = data.records
                 result = replicas.append(found, batch, context.clock.now_ms(), request.acks)
                 results.append((data.index, found, result))
             else:
@@ -117,28 +119,28 @@ def _append_batches(
     exchange.unblock()
 
 
-def _find_writable(
+def find_writable(
     version: int,
     request: ProduceRequest,
     topic: ProduceRequestTopic,
-    data: ProduceRequestPartition,
+    index: int,
+    batch: Buffer | None,
     context: Context,
 ) -> Partition | AppendResult:
     """Return the partition for a batch, or an error if this request may not append it there.
 
-    Repeated requests bypass this function, see `handle`.
+    It changes nothing, so the shortcut can call it, and leave a refused request to `handle`.
     """
     if request.acks not in (-1, 0, 1):
         message = f"acks must be -1, 0 or 1, not {request.acks}"
         return AppendResult(ErrorCode.INVALID_REQUIRED_ACKS, message)
     found = find_topic(context.controller.image, topic.name, topic.topic_id)
-    partition = find_replica(found, data.index, context.replicas)
+    partition = find_replica(found, index, context.replicas)
     if not isinstance(partition, Partition):
         return AppendResult(partition.error_code, partition.message)
     if partition.topic in INTERNAL_TOPICS:
         message = f"clients cannot write to the internal topic {partition.topic!r}"
         return AppendResult(ErrorCode.INVALID_TOPIC_EXCEPTION, message)
-    batch = data.records
     if not batch:
         message = "the request has no record batch for this partition"
         return AppendResult(ErrorCode.INVALID_RECORD, message)
@@ -156,7 +158,7 @@ def _find_writable(
 def note_rejected(
     topic: ProduceRequestTopic, data: ProduceRequestPartition, error: ErrorCode, context: Context
 ) -> None:
-    """Report a batch that is rejected before it reaches its partition; see `producers.py`."""
+    """Report a batch that is rejected before it reaches its partition; see `replica/gaps.py`."""
     replicas = context.replicas
     found = find_topic(context.controller.image, topic.name, topic.topic_id)
     partition = find_replica(found, data.index, replicas)
@@ -240,13 +242,14 @@ class ProduceWait:
             for _, partition, result in results:
                 if partition is None:
                     continue
-                if result.error_code == _OUT_OF_ORDER:
+                if isinstance(result, OutOfOrder):
                     gaps.append((partition, result))
                 elif self._acks == ALL_REPLICAS:
                     _fail_unacknowledged(partition, result)
         # A former leader lacks the batches that its successor has stored, so it sees a gap before
         # the next one. If it said so, librdkafka would renumber batches that may be stored, and
-        # aiokafka would fail all further records of the partition.
+        # aiokafka would fail all further records of the partition. After a deferral, clients would
+        # not look for the new leader.
         if gaps:
             partitions = {partition for partition, _ in gaps}
             self._context.confirmations.confirm(partitions, partial(self._confirmed, gaps))

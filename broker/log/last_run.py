@@ -26,7 +26,10 @@ from typing import Any, NamedTuple
 from .files import CorruptLog, Files
 
 LAST_RUN = "last-run"
-SAME_DERIVED_FILES = ("0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0", "0.12.0")
+SAME_DERIVED_FILES = (
+    *("0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"),
+    *("0.10.0", "0.11.0", "0.12.0", "0.13.0"),
+)
 """The earlier releases after which nothing is rebuilt, so that an upgrade reads no whole log."""
 
 

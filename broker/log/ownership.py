@@ -35,7 +35,7 @@ def make_directory(path: str, mode: int = 0o777) -> None:
         os.close(_give(system.open_file(path, flags), owner))
 
 
-def make_directories(path: "Path") -> None:
+def make_directories(path: Path) -> None:
     """Call `make_directory` for a path and its parents, unless they are directories already."""
     for each in (*reversed(path.parents), path):
         try:

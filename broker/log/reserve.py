@@ -16,14 +16,12 @@ keep snapshots may not return its space.
 import os
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
 
 from .files import DiskFull, Files
 
 RESERVED_SPACE = "reserved-space"
 STEP_BYTES = 16 << 10
 """The reserve grows and shrinks by this size. Other programs can take the unused part of a step."""
-Result = TypeVar("Result")
 
 
 class Reserve:
@@ -55,7 +53,7 @@ class Reserve:
             raise DiskFull(f"no space is left for records in {self._data_dir}") from error
         self.is_short = False
 
-    def use(self, path: str, write: Callable[[], Result]) -> Result:
+    def use[Result](self, path: str, write: Callable[[], Result]) -> Result:
         """Call `write` for the file at `path`, and again with more space while it does not fit."""
         is_own = path.rpartition("/")[0] in (self._data_dir, self._metadata_dir)
         kept_bytes = 0 if is_own else self._files.reserve_bytes // 2

@@ -11,7 +11,6 @@ import os
 import threading
 from collections.abc import Callable
 from functools import partial
-from typing import TypeVar
 
 from .system_calls import SystemCalls
 
@@ -19,8 +18,6 @@ SPARE_DESCRIPTORS = 8
 """More than a change has open at a time: the five files of a checkpoint, or a few segments."""
 NO_DESCRIPTOR = frozenset({errno.EMFILE, errno.ENFILE})
 """The errors for the limit of the process, and for that of the system."""
-
-Result = TypeVar("Result")
 
 
 class Spares(threading.local):
@@ -42,7 +39,7 @@ class Spares(threading.local):
         while self._closers:
             self._closers.pop()()
 
-    def use(self, opening: Callable[[], Result]) -> Result:
+    def use[Result](self, opening: Callable[[], Result]) -> Result:
         """Call `opening`, and again with one more free descriptor while it lacks one."""
         while True:
             try:

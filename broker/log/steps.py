@@ -4,9 +4,7 @@ A running node serves requests between the steps. A start and a command use `run
 """
 
 from collections.abc import Callable, Generator
-from typing import TypeVar
 
-Result = TypeVar("Result")
 type LogSteps[Result] = Generator[int, None, Result]
 """Work on a log that yields the offset that it has reached, and returns a result."""
 

@@ -46,7 +46,7 @@ from .records import (
 ALL_BROKERS = ""
 """The key in `Image.broker_configs` for options that apply to every broker."""
 
-Credentials = dict[str, UserCredentialChanged]
+type Credentials = dict[str, UserCredentialChanged]
 """The credentials of a user, by the name of their SCRAM mechanism."""
 
 LATEST_FORMAT = 5

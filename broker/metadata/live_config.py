@@ -71,7 +71,7 @@ class LiveConfig:
             else self._inherited
         )
 
-    def of_group(self, group_id: str) -> "GroupConfig":
+    def of_group(self, group_id: str) -> GroupConfig:
         """Return the current options of a group, which need not exist.
 
         Groups with the same options share one object, so this is cheap enough for each request.
@@ -105,7 +105,7 @@ class LiveConfig:
             for error in read_valid_options(type(self.of_group(group_id)), texts)[1]:
                 yield f"group {group_id}: {error}"
 
-    def _read_group(self, texts: tuple[tuple[str, str], ...]) -> "GroupConfig":
+    def _read_group(self, texts: tuple[tuple[str, str], ...]) -> GroupConfig:
         from ..config.group import GroupConfig  # Imported on use, for a fast start.
 
         return GroupConfig.over(self.config, read_valid_options(GroupConfig, dict(texts))[0])

@@ -45,7 +45,7 @@ _CLUSTER_FIELDS = (
 )
 _broker_values = attrgetter(*(each.name for each in fields(BrokerImage)))
 _partition_values = attrgetter(*(each.name for each in fields(PartitionImage)))
-_Row = tuple[Any, ...]
+type _Row = tuple[Any, ...]
 
 
 class Snapshot(NamedTuple):

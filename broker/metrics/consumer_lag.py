@@ -190,7 +190,7 @@ async def committed_readers(page: Page, groups: Iterable[GroupState]) -> list[Re
 
 async def share_readers(
     page: Page,
-    states: "Iterable[tuple[SharePartitionKey, ShareState]]",
+    states: Iterable[tuple[SharePartitionKey, ShareState]],
     topic_names: Mapping[bytes, str],
 ) -> list[Reader]:
     """Return the start offsets in these states, except where a group has not fetched yet."""

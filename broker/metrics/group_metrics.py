@@ -45,7 +45,7 @@ async def add_groups(
         page.add(family, rebalances.get(kind, 0))
 
 
-async def add_share_partitions(page: Page, shares: "ShareLeader | None", image: Image) -> None:
+async def add_share_partitions(page: Page, shares: ShareLeader | None, image: Image) -> None:
     """Add the share partitions that this node leads or has led."""
     page.add(families.SHARE_SESSIONS, 0 if shares is None else len(shares.sessions))
     if shares is None:

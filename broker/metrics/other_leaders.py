@@ -9,7 +9,7 @@ import logging
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from functools import cached_property
-from typing import Final, TypeVar
+from typing import Final
 
 from ...hosting.addresses import Address
 from ...protocol.api.fetch import (
@@ -43,7 +43,6 @@ LAST_FETCH_WITH_NAMES: Final = 12
 TIMEOUT_MS: Final = 1000
 CLIENT_ID: Final = "minikafka-metrics"
 
-T = TypeVar("T")
 log = logging.getLogger("minikafka.metrics")
 
 
@@ -135,7 +134,7 @@ class OtherLeaders:
     def _address_of(self, broker_id: int) -> Address | None:
         return peer_address(broker_id, self._image.brokers, self._routes, self._listener)
 
-    async def _send(
+    async def _send[T](
         self,
         broker_id: int | None,
         request: object,

@@ -9,7 +9,8 @@
 
 An *event* is one read from the socket, which may contain many requests. `Connection._handle_frames`
 is the loop over them. `flow.py` decides when the socket is read and when a request may run, and
-`timeouts.py` when the connection has waited too long.
+`timeouts.py` when the connection has waited too long. The small events of several connections can
+share their writes, see `scheduler.py`.
 
 A request that breaks the protocol closes only its own connection. One log line names the
 connection, the API, the version and the byte position.
@@ -101,14 +102,18 @@ class Connection(asyncio.BufferedProtocol):
         """Called by asyncio when bytes have arrived: handle the requests in them."""
         self._timeouts.last_active_at = self._loop.time()
         self.arrived_s = stopwatch_s()
-        self._handle_frames(self._receiver.received(nbytes))
+        is_small = nbytes <= SMALL_REQUEST_BYTES and not self._receiver.has_started_frame
+        frames = self._receiver.received(nbytes)
+        if is_small and self._scheduler.is_gathering:  # The next read overwrites the buffer.
+            frames = map(memoryview, map(bytearray, frames))
+        self._handle_frames(frames, is_small=is_small)
         if nbytes < self._buffer_bytes:
             self.flow.run_length = 0  # The socket is empty, so other connections are read next.
 
     def _handle_held_frames(self) -> None:
         self._handle_frames(self._receiver.held())
 
-    def _handle_frames(self, frames: Iterator[memoryview]) -> None:
+    def _handle_frames(self, frames: Iterator[memoryview], *, is_small: bool = False) -> None:
         """Handle requests, write the batches that they have staged, and send the responses."""
         timeouts = self._timeouts
         self._scheduler.begin_event()
@@ -125,7 +130,7 @@ class Connection(asyncio.BufferedProtocol):
             self.fail(str(error))
         except Exception as error:  # noqa: BLE001 - it closes only this connection
             self.fail_with(error)
-        self._scheduler.end_event()
+        self._scheduler.end_event(is_small=is_small)
         self._receiver.end_event()
         self.flow.end_event()
         if self._receiver.has_started_frame and timeouts.frame_started_at is None:

@@ -130,7 +130,7 @@ class ControlContext:
     watched: WatchedPartitions
     secret: ClusterSecret | None = None
     """The secret by which peers prove that they are nodes."""
-    security: "ControlSecurity | None" = None
+    security: ControlSecurity | None = None
     """None if the node has neither TLS nor SASL nor ACLs."""
     problems: SecurityProblems = field(default_factory=SecurityProblems)
     describe_windows: Callable[[str], Windows] = lambda group_id: Windows(())

@@ -5,9 +5,9 @@ topic and write to it without waiting for the first response. Only consecutive r
 to the log run together, so that one write and one flush serve all of them. A task
 queue's ShareFetch also lets later requests run while it waits (`share/fetch.py`).
 
-**Fairness.** Produce requests, and small ones for fetches and transactions, run in the event in
-which they arrive (`requests/api.py::Scheduling`). Every other request is held for a later *turn* of
-the connection (`scheduler.py`). So are all requests in these cases:
+**Fairness.** Produce requests, and small ones for fetches, commits and transactions, run in the
+event in which they arrive (`requests/api.py::Scheduling`). Every other request is held for a later
+*turn* of the connection (`scheduler.py`). So are all requests in these cases:
 
     the connection has run MAX_RUN pipelined requests in a row
     it is *busy*: it has used up a time slice, and has not finished a turn in time since

@@ -5,6 +5,10 @@ have staged, and sends all responses that are ready, on any connection. Response
 later, after a flush or a timeout, are collected and sent together in the next iteration of the
 event loop.
 
+Many producers with small requests would thus cause a write each. So only the first small event that
+appends is written at once. The scheduler then *gathers* the batches of further small events, and
+writes them together after this iteration's reads. A record that arrives alone never waits for that.
+
 Requests that may not run at once wait in one queue for their *turn*; `flow.py` says which. So does
 the rest of a request that has used up its time slice. Between turns, the event loop reads all
 sockets and runs its timers, including those of Raft and of the node's heartbeats.
@@ -49,20 +53,48 @@ class Scheduler:
         """For each connection with responses, the function that sends them."""
         self._sending: asyncio.Handle | None = None
         self._is_in_event = False
+        self._gathering: asyncio.Handle | None = None
         self._tasks: set[asyncio.Task[None]] = set()
 
     def begin_event(self) -> None:
         """Leave responses to `end_event`, which saves them an iteration of the event loop."""
         self._is_in_event = True
 
-    def end_event(self) -> None:
-        """Write the staged batches, and send all responses that are ready."""
+    def end_event(self, *, is_small: bool = False) -> None:
+        """Write the staged batches, and send all responses that are ready.
+
+        If the event `is_small` and the scheduler `is_gathering`, the write may happen later.
+        """
+        replicas = self.context.replicas
+        begins_gathering = is_small and self._gathering is None and replicas.has_staged
         try:
-            self.context.replicas.settle()
+            if not is_small or self._gathering is None or self._ready:
+                replicas.settle()
         finally:
             self._is_in_event = False
             if self._ready:
                 self.send_responses()
+        if begins_gathering:
+            self._gathering = self.loop.call_soon(self._write_gathered)
+
+    @property
+    def is_gathering(self) -> bool:
+        """Whether the batches of a small event may stay staged, and so need their own memory."""
+        return self._gathering is not None
+
+    def _write_gathered(self) -> None:
+        self._stop_gathering()
+        if self.context.replicas.has_staged or self._ready:
+            clock = self.context.clock
+            began_s = clock.steady_s()
+            self.begin_event()
+            self.end_event()
+            self.count_event(clock.steady_s() - began_s)
+
+    def _stop_gathering(self) -> None:
+        if self._gathering is not None:
+            self._gathering.cancel()
+            self._gathering = None
 
     def count_event(self, duration_s: float) -> None:
         """Note how long a connection has run outside of a turn."""
@@ -103,7 +135,7 @@ class Scheduler:
 
     async def wait_for_handlers(self) -> None:
         """Return when all coroutines of `run` and all requests of `continue_later` have ended."""
-        while self._tasks or self._unfinished:
+        while self._tasks or self._unfinished or self.is_gathering:
             await (asyncio.wait(self._tasks) if self._tasks else asyncio.sleep(0))
 
     def continue_later(self, proceed: Callable[[], None]) -> None:
@@ -119,6 +151,7 @@ class Scheduler:
     def abort(self) -> None:
         """Run no further requests, and drop the unfinished ones."""
         self.is_holding = True
+        self._stop_gathering()
         self._turns.clear()
         self._unfinished = 0
 
@@ -139,6 +172,8 @@ class Scheduler:
         these could otherwise starve it.
         """
         self._next_turn = None
+        if self.is_gathering:  # A held request must see the records of those before it.
+            self._write_gathered()
         clock = self.context.clock
         ends_s, self._owed_s = clock.steady_s() + self._owed_s, 0.0
         while self._turns:

@@ -47,10 +47,12 @@ class SecureConnection(Connection):
         self._is_stranger = True
         """Whether the client has never been authenticated."""
         self._valid_until_s = -math.inf
+        self._revocation = ""
+        """Why the client's user no longer counts; the connection then ends."""
         self._early_requests = 0
         self._sasl: Authentication | None = None
         self._closing: asyncio.TimerHandle | None = None
-        """Sends the response to a failed authentication."""
+        """Sends the response to a failed authentication, and then closes the connection."""
         self._receiver.limit(self._listener.config.sasl_server_max_receive_size, is_pooled=False)
 
     def protocol(self) -> asyncio.BufferedProtocol:
@@ -114,11 +116,20 @@ class SecureConnection(Connection):
         if self._closing is None and not self.is_closing:
             self._log_failure(reason)
             delay_s = self._listener.config.connection_failed_authentication_delay_ms / 1000
-            self._closing = self._loop.call_later(delay_s, self._answer_and_close)
+            self._closing = self._loop.call_later(delay_s, self._answer_and_close, delay_s)
 
-    def _answer_and_close(self) -> None:
+    def revoke(self, reason: str) -> None:
+        """Serve no further request, and close the connection; the reason is for the log."""
+        self._valid_until_s, self._revocation = -math.inf, reason
+        # A user that deletes itself must learn that this has succeeded.
+        waiting = {each.route.api_key for each in self.flow.exchanges}
+        if waiting != {ApiKey.ALTER_USER_SCRAM_CREDENTIALS}:
+            self.fail(reason)
+
+    def _answer_and_close(self, delay_s: float) -> None:
+        """Wait again before closing: kafka-python drops a response that it reads with the end."""
         super().send_responses()
-        self.close()
+        self._closing = self._loop.call_later(delay_s, self.close)
 
     def send_responses(self) -> None:
         """Send the responses that are ready, unless the client is rejected."""
@@ -150,6 +161,8 @@ class SecureConnection(Connection):
 
     def _handle_early_request(self, frame: memoryview) -> None:
         """Handle a request of a client that is not authenticated; raises ProtocolError."""
+        if self._revocation:
+            raise ProtocolError(self._revocation)
         self._early_requests += 1
         if self._early_requests > MAX_EARLY_REQUESTS:
             raise ProtocolError(f"more than {MAX_EARLY_REQUESTS} requests before authentication")
@@ -174,7 +187,9 @@ class SecureConnection(Connection):
         self._loop.call_soon(self.flow.check)
 
     def close_if_overdue(self, now: float, max_idle_s: float, frame_timeout_s: float) -> None:
-        """Also close the connection if the authentication takes too long."""
+        """Also close the connection if the authentication takes too long, or was revoked."""
+        if self._revocation and not self.flow.exchanges:
+            self.fail(self._revocation)
         if self._is_stranger and now > self._deadline_s and self._closing is None:
             self.fail(f"not authenticated within {AUTHENTICATION_TIMEOUT_S:.0f} s")
         super().close_if_overdue(now, max_idle_s, frame_timeout_s)

@@ -68,7 +68,7 @@ class Server:
         self,
         config: BrokerConfig,
         loop: asyncio.AbstractEventLoop,
-        secret: "ClusterSecret | None" = None,
+        secret: ClusterSecret | None = None,
     ) -> None:
         """Raises ConfigError if the certificates or the users of a listener cannot be loaded."""
         self.buffers = FrameBuffers(config.queued_max_request_bytes)

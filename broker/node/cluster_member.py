@@ -355,7 +355,7 @@ class ClusterMember:
         if self._lacks_vote:
             log.warning(
                 "node %d has no vote in controller elections, because its data directory is new; "
-                "it gets the vote when all nodes have been upgraded and started",
+                "it gets the vote when all nodes have started",
                 self._config.node_id,
             )
 

@@ -115,13 +115,10 @@ class DataDir:
         """Return whether file names ignore case, as on most disks of macOS."""
         return self._files.exists(f"{self._path}/{LOCK_FILE.upper()}")
 
-    def last_release(self) -> str:
-        """Return the release that has last used the directory; empty if it is unknown."""
-        return last_run.load(self._files, self._path).release
-
     def is_of_other_release(self) -> bool:
         """Return whether another release may have written the derived files of the partitions."""
-        return self.last_release() not in (SOFTWARE_VERSION, *last_run.SAME_DERIVED_FILES)
+        release = last_run.load(self._files, self._path).release
+        return release not in (SOFTWARE_VERSION, *last_run.SAME_DERIVED_FILES)
 
     def take_clean_marker(self) -> int | None:
         """Delete the marker of a clean shutdown, and return the broker epoch in it, if any."""

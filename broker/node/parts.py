@@ -390,7 +390,6 @@ class Parts:
             is_member=bool(identity.cluster_id),
             connector=self.control_connector,
             timeouts=self._raft_timeouts(),
-            last_release=self._dir.last_release(),
         )
 
     def _raft_timeouts(self) -> Timeouts:
@@ -635,7 +634,7 @@ class Parts:
             self._broker_lifecycle = BrokerLifecycle(self.controller, self.live, node_id)
 
 
-def _new_endpoints(server: Server) -> "Endpoints":
+def _new_endpoints(server: Server) -> Endpoints:
     """Create the port for metrics; raises ConfigError if a package for it is missing."""
     try:
         from ..metrics.endpoints import Endpoints  # Imported on use: the package is optional.

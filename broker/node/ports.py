@@ -41,7 +41,7 @@ class Ports:
         self._config = config
 
     async def bind(
-        self, server: Server, control: ControlServer, endpoints: "Endpoints | None"
+        self, server: Server, control: ControlServer, endpoints: Endpoints | None
     ) -> None:
         """Reserve the addresses of these servers, the same at each call; raises CannotListen."""
         config, before, self.clients = self._config, self.clients, {}

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 RESTORED = "restored"
 
 
-def write_marker(stored: "StoredMetadata") -> None:
+def write_marker(stored: StoredMetadata) -> None:
     """Mark a directory as restored; raises ForeignDirectory and StorageError."""
     image, now_ms = stored.image, stored.clock.now_ms()
     if image.created_ms is None:

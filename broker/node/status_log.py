@@ -22,7 +22,7 @@ NO_MAJORITY_S: Final = 3.0
 """A majority that is missing for less time is not reported: the voters may only be slow."""
 REMIND_S: Final = 300.0
 
-Line = tuple[int, str]
+type Line = tuple[int, str]
 """A level of `logging`, and the text."""
 
 

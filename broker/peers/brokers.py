@@ -21,7 +21,7 @@ USUAL_TIMEOUT_MS, and the whole time of its `Purpose` only after a slow or missi
 import asyncio
 import logging
 from collections.abc import Callable, Mapping
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ...hosting.addresses import Address
 from ...protocol.api import ApiKey, api_name
@@ -36,7 +36,6 @@ from ..runtime.outcome import outcome
 from ..runtime.patience import Patience
 from ..runtime.refusal_log import RefusalLog
 
-T = TypeVar("T")
 BrokerNotAvailable = error_class(ErrorCode.BROKER_NOT_AVAILABLE)
 USUAL_TIMEOUT_MS = 7_000
 """A little more than a coordinator usually waits for its replicas."""
@@ -91,7 +90,7 @@ class Brokers:
         """The timeouts with which `leaders_changed` ends requests, and the `is_leader` of each."""
         self._failures = RefusalLog(loop.time)
 
-    def send(
+    def send[T](
         self,
         broker_id: int,
         request: object,
@@ -111,7 +110,7 @@ class Brokers:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    def ask(
+    def ask[T](
         self,
         broker_id: int,
         request: object,
@@ -124,7 +123,7 @@ class Brokers:
             lambda done: self.send(broker_id, request, response_class, done, is_leader, version)
         )
 
-    def ask_leader(
+    def ask_leader[T](
         self, topic: TopicImage, index: int, request: object, response_class: type[T]
     ) -> asyncio.Future[T | None]:
         """Ask the current leader of a partition, and wait only while it leads."""
@@ -154,7 +153,7 @@ class Brokers:
             if connection is not None:
                 connection.abort("this node stops")
 
-    async def _send(
+    async def _send[T](
         self,
         broker_id: int,
         request: object,
@@ -184,7 +183,7 @@ class Brokers:
             self._waiting.pop(wait, None)
         done(response)
 
-    async def _request(
+    async def _request[T](
         self, broker_id: int, request: object, response_class: type[T], version: int | None
     ) -> T:
         key = broker_id, type(request)

@@ -64,7 +64,7 @@ to a request for a vote while its disk is full or busy."""
 READ_MS = 5
 """Time in which a process that was paused reads the messages that have arrived meanwhile."""
 log = logging.getLogger("minikafka.controller")
-SendToNode = Callable[[int, Request, Callable[[], None]], Awaitable[Response | None]]
+type SendToNode = Callable[[int, Request, Callable[[], None]], Awaitable[Response | None]]
 """Sends a request to a node. Returns None if it is lost; raises ControllerUnavailable if the node
 is unreachable. It calls the function whenever a part of a long response arrives.
 """

@@ -6,7 +6,10 @@ which changes nothing on any node. Only with a majority does it start an epoch a
 
 
 class Election:
-    """The timer and the responses of one node's elections; `Raft` sends the requests."""
+    """The timer and the responses of one node's elections; `Raft` sends the requests.
+
+    Only its methods change its fields.
+    """
 
     def __init__(self, node_id: int) -> None:
         """Start without a timer and without votes."""
@@ -29,9 +32,27 @@ class Election:
         """Return how many voters have voted for this node in this epoch."""
         return sum(self._votes.values())
 
+    @property
+    def is_scheduled(self) -> bool:
+        """Return whether the timer is running."""
+        return self.due_ms is not None
+
     def is_due(self, now_ms: int) -> bool:
         """Return whether this node has waited long enough for a leader."""
         return self.due_ms is not None and self.due_ms <= now_ms
+
+    def schedule(self, due_ms: int) -> None:
+        """Start the next pre-vote at this time."""
+        self.due_ms = due_ms
+
+    def bring_forward(self, due_ms: int) -> None:
+        """Start the next pre-vote at this time, unless it is due earlier."""
+        if not self.is_due(due_ms):
+            self.schedule(due_ms)
+
+    def cancel(self) -> None:
+        """Stop the timer, because this node leads or is not a voter."""
+        self.due_ms = None
 
     def begin_pre_vote(self) -> None:
         """Count the pre-votes from the start. The votes of this epoch stay: late ones can win."""

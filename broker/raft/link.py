@@ -23,7 +23,7 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterator
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 from ...hosting.addresses import Address, format_address
 from ...protocol.control import NODE_ANSWERS, Challenge, Hello, Proof, Refused, Voters, WhoVotes
@@ -62,7 +62,6 @@ RESPONSES: Known = {
     "FetchResponse": RaftFetchResponse,
 }
 log = logging.getLogger("minikafka.controller")
-Message = TypeVar("Message")
 
 
 class Link:
@@ -151,7 +150,7 @@ class Link:
             self._connection.close()
             self._connection = None
 
-    async def _in_turn(
+    async def _in_turn[Message](
         self, work: Callable[[], Awaitable[Message]], name: str, timeout_ms: int
     ) -> Message:
         """Do the work of a request after that of earlier ones, while the other node answers."""
@@ -238,7 +237,7 @@ class Link:
         if (reason := self._check_peer(self._voters)) is not None:
             raise WrongPeer(f"{self}: {reason}")
 
-    def _expect(self, message_class: type[Message], response: Any) -> Message:
+    def _expect[Message](self, message_class: type[Message], response: Any) -> Message:
         """Return the response if it is of this class, otherwise raise WrongPeer."""
         if isinstance(response, message_class):
             return response

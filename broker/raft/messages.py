@@ -152,7 +152,7 @@ class RaftFetchResponse:
     batches: tuple[Batch, ...] = ()
 
 
-Request = VoteRequest | RaftFetchRequest
+type Request = VoteRequest | RaftFetchRequest
 Response = VoteResponse | RaftFetchResponse
 type Continuation = Callable[[int], list[Effect]]
 

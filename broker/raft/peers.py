@@ -92,7 +92,6 @@ class QuorumConfig:
     is_member     whether the data directory has stored `cluster_id`, so that the cluster exists
     connector     opens the connections to the other nodes
     timeouts      the time limits of Raft
-    last_release  the release that has last used the data directory; empty if it is unknown
 
     The last two fields are the options `metadata.log.*`.
     """
@@ -106,7 +105,6 @@ class QuorumConfig:
     is_member: bool = False
     connector: Connector = PLAINTEXT
     timeouts: Timeouts = DEFAULT_TIMEOUTS
-    last_release: str = ""
     segment_bytes: int = SEGMENT_BYTES
     snapshot_interval_bytes: int = SEGMENT_BYTES
 
@@ -388,7 +386,7 @@ class Peers:
         )
 
     def _check_release(self, response: Voters) -> str | None:
-        error = refuse_release(response.release, self._config.last_release)
+        error = refuse_release(response.release)
         self.release_error = error or self.release_error
         return error
 

@@ -152,7 +152,7 @@ class Raft:
         voters: Mapping[int, str],
         vote: Vote,
         log: RaftLog,
-        random: "Random",
+        random: Random,
         timeouts: Timeouts = DEFAULT_TIMEOUTS,
     ) -> None:
         """Create the state machine in the state unattached; call `start` next."""
@@ -238,10 +238,9 @@ class Raft:
         if self.is_voter and self._majority == 1:
             return self._start_pre_vote(now_ms)
         self._schedule_election(now_ms)
-        if self._election.due_ms is not None:
-            self._election.due_ms = now_ms + self._random.randrange(
-                self._timeouts.first_election_ms
-            )
+        if self._election.is_scheduled:
+            wait_ms = self._random.randrange(self._timeouts.first_election_ms)
+            self._election.schedule(now_ms + wait_ms)
         return self._fetch(now_ms)
 
     def receive_request(self, handle: Any, request: Request, now_ms: int) -> list[Effect]:
@@ -263,7 +262,7 @@ class Raft:
         On a slow link, records take longer than the timeout of a fetch, and would do so again.
         """
         if number == self._fetching.open_number:
-            self._fetching.due_ms = now_ms + self._timeouts.fetch_request_ms
+            self._fetching.postpone(now_ms + self._timeouts.fetch_request_ms)
             if self._fetching.target == self.leader_id:
                 self._become_follower(self.leader_id, now_ms)
         return []
@@ -383,13 +382,13 @@ class Raft:
             return []
         self._fetching.again_at(now_ms + self._timeouts.retry_backoff_ms)
         if self._fetching.target != self.leader_id or not self.has_leader(now_ms):
-            self._fetching.next_target = NO_NODE
+            self._fetching.redirect(NO_NODE)
         else:
             self._leader_heard_ms = now_ms - self._timeouts.fetch_ms
-            if self._election.due_ms is not None:
+            if self._election.is_scheduled:
                 least_ms = self._timeouts.lost_leader_ms
                 wait_ms = least_ms + self._random.randrange(4 * least_ms)
-                self._election.due_ms = min(self._election.due_ms, now_ms + wait_ms)
+                self._election.bring_forward(now_ms + wait_ms)
         return []
 
     def _handle_message(
@@ -427,7 +426,10 @@ class Raft:
         # With equal timeouts, all voters would become candidates at the same moment, and split the
         # votes again and again (Raft, section 5.2).
         wait_ms = least_ms + self._random.randrange(least_ms)
-        self._election.due_ms = now_ms + wait_ms if self.is_voter else None
+        if self.is_voter:
+            self._election.schedule(now_ms + wait_ms)
+        else:
+            self._election.cancel()
 
     def _start_pre_vote(self, now_ms: int) -> list[Effect]:
         """Ask whether a majority would vote for this node.
@@ -495,7 +497,7 @@ class Raft:
     def _grant_vote(self, response: SendResponse, candidate: int, now_ms: int) -> list[Effect]:
         """Respond after the vote is on disk, and ask the candidate first whether it leads."""
         self.state = State.UNATTACHED
-        self._fetching.next_target = candidate
+        self._fetching.redirect(candidate)
         self._fetching.again_at(now_ms + self._timeouts.retry_backoff_ms)
         self._schedule_election(now_ms)
         return [response]
@@ -506,7 +508,7 @@ class Raft:
         if response.epoch != self.epoch or self.state not in (State.PROSPECTIVE, State.CANDIDATE):
             return []
         if response.leader_id not in (NO_NODE, self.me.node_id):
-            self._fetching.next_target = response.leader_id
+            self._fetching.redirect(response.leader_id)
         # A voter with a new disk has forgotten its votes and its records. If it counted, a
         # candidate that lacks committed records could win (KIP-853).
         is_granted = response.is_granted and self.has_vote(response.sender)
@@ -530,7 +532,7 @@ class Raft:
         self._election.forget_votes()
         self._fetching.outdate()
         self.leader_id = self.me.node_id
-        self._election.due_ms = None
+        self._election.cancel()
         self._fetching.stop()
         self._leader = Leader(
             self.me, self.epoch, self.log, self._other_voters, now_ms, self._timeouts
@@ -544,10 +546,11 @@ class Raft:
         self._election.forget_votes()
         self.leader_high_watermark = UNKNOWN_OFFSET
         self.state = State.UNATTACHED
-        self.leader_id = self._fetching.next_target = NO_NODE
+        self.leader_id = NO_NODE
+        self._fetching.redirect(NO_NODE)
         self._fetching.again_at(now_ms + self._timeouts.retry_backoff_ms)
         latest_ms = now_ms + 2 * self._timeouts.election_ms  # A follower may have waited longer.
-        if self._election.due_ms is None or self._election.due_ms > latest_ms or not self.is_voter:
+        if not self._election.is_due(latest_ms) or not self.is_voter:
             self._schedule_election(now_ms)
         return [] if leader is None else leader.resign(self._leader_hint())
 
@@ -598,11 +601,10 @@ class Raft:
         If the last fetch was lost, this tries another voter.
         """
         if not self._other_voters:
-            self._fetching.due_ms = None
+            self._fetching.stop()
             return []
-        is_lost = self._fetching.open_number is not None
         to = self._fetching.next_target
-        if is_lost or to == NO_NODE:
+        if to == NO_NODE:
             to = self._random.choice(self._other_voters)
         return self._fetch_from(to, now_ms)
 
@@ -619,7 +621,7 @@ class Raft:
     def _handle_fetch_response(self, response: RaftFetchResponse, now_ms: int) -> list[Effect]:
         # A leader of an earlier epoch has been replaced, and its records must not enter the log.
         if response.epoch != self.epoch:
-            self._fetching.next_target = NO_NODE
+            self._fetching.redirect(NO_NODE)
             return []
         if response.leader_id != response.sender.node_id:
             return self._handle_leader_hint(response, now_ms)
@@ -647,12 +649,10 @@ class Raft:
         """Begin a write to the log, and send keep-alives if it takes long."""
 
         def written(now_ms: int) -> list[Effect]:
-            # A keep-alive without a response yet is not a lost fetch.
-            self._fetching.open_number = None
-            self._fetching.outdate()
+            self._fetching.abandon()  # A keep-alive without a response yet is not a lost fetch.
             return then(now_ms)
 
-        self._fetching.due_ms = now_ms + self._timeouts.fetch_wait_ms
+        self._fetching.postpone(now_ms + self._timeouts.fetch_wait_ms)
         return self._writes.begin_write(written, is_log=True)
 
     def _keep_alive(self, now_ms: int) -> list[Effect]:
@@ -687,9 +687,8 @@ class Raft:
         effects = (
             self._become_unattached(now_ms) if response.sender.node_id == self.leader_id else []
         )
-        self._fetching.next_target = (
-            NO_NODE if response.leader_id == self.me.node_id else response.leader_id
-        )
+        is_me = response.leader_id == self.me.node_id
+        self._fetching.redirect(NO_NODE if is_me else response.leader_id)
         return effects
 
     def _become_follower(self, leader_id: int, now_ms: int) -> None:
@@ -699,13 +698,14 @@ class Raft:
             violated("an epoch of the quorum has one leader", details)
         self.state = State.FOLLOWER
         self._election.forget_votes()
-        self.leader_id = self._fetching.next_target = leader_id
+        self.leader_id = leader_id
+        self._fetching.redirect(leader_id)
         self._leader_heard_ms = now_ms
         self._schedule_election(now_ms)
 
     def _follow_voter_change(self, now_ms: int) -> None:
         """Start or stop the election timer if the log has given or taken this node's vote."""
-        if self.is_voter != (self._election.due_ms is not None):
+        if self.is_voter != self._election.is_scheduled:
             self._schedule_election(now_ms)
 
 

@@ -18,7 +18,7 @@ from typing import Any, cast, dataclass_transform, get_args, get_origin, get_typ
 
 import msgpack
 
-_Reader = Callable[[Any], Any]
+type _Reader = Callable[[Any], Any]
 """Converts a stored value to the type of its field; raises TypeError or ValueError."""
 
 

@@ -37,6 +37,12 @@ from .producers import SentBatch
 ALL_ACKS = -1
 
 
+class OutOfOrder(AppendResult):
+    """The result for a batch that lacks the next sequence number, whether or not it is deferred."""
+
+    __slots__ = ()
+
+
 def append(
     partition: Partition, batch: memoryview, now_ms: int, acks: int = ALL_ACKS
 ) -> AppendResult:
@@ -46,7 +52,7 @@ def append(
     serves several batches. The offset and the leader epoch are written into `batch`, which must
     stay unchanged until then. `now_ms` is wall clock time.
     """
-    if not partition.role.is_serving or partition.role.in_sync is not None:
+    if not partition.is_leader or partition.role.in_sync is not None:
         error = _refuse_append(partition, acks)
         if error:
             return AppendResult(error)
@@ -82,15 +88,16 @@ def append(
 
 
 def _refuse_sequence(partition: Partition, header: BatchHeader, error: ErrorCode) -> AppendResult:
-    reason = error.message
-    if error is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER and partition.producers.defer(header):
+    reason, is_out_of_order = error.message, error is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    is_new = _knows_all_producers(partition)
+    if is_out_of_order and partition.producers.defer(header, is_new=is_new):
         # All producers retry after this error, and know from it that the batch is not stored.
         error, reason = ErrorCode.NOT_ENOUGH_REPLICAS, "an earlier batch has to be sent again first"
     message = (
         f"{partition}: producer {header.producer_id} with epoch {header.producer_epoch} "
         f"sent sequence {header.base_sequence}: {reason}"
     )
-    return AppendResult(error, message)
+    return (OutOfOrder if is_out_of_order else AppendResult)(error, message)
 
 
 def _knows_all_producers(partition: Partition) -> bool:
@@ -152,7 +159,7 @@ def append_marker(
 
 
 def _refuse_append(partition: Partition, acks: int) -> ErrorCode:
-    if not partition.role.is_serving:
+    if not partition.is_leader:
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     # With too few replicas in sync, the batch could not be acknowledged. Refusing it before the
     # write tells the producer for certain that it is not stored (chapter 8).

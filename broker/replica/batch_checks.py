@@ -14,10 +14,10 @@ from ...protocol.compression import (
 )
 from ...protocol.errors import ErrorCode
 from ...protocol.primitives import ProtocolError
-from ...protocol.records import Record
+from ...protocol.records import Record, is_valid_with_keys, iterate_columns
 from ..config.topic import TopicConfig
 from ..log.index import NO_TIMESTAMP
-from ..log.scan import MAX_OPENED_BYTES, open_batch, open_columns
+from ..log.scan import MAX_OPENED_BYTES, check_record_count, open_batch
 from .partition import AppendResult
 
 MAX_RECORD_ERRORS = 100
@@ -99,7 +99,10 @@ def _refuse_records(
     try:
         # The same limit with compression as without.
         max_batch_bytes = max(MAX_OPENED_BYTES, config.max_message_bytes)
-        for columns in open_columns(batch, header, max_batch_bytes):
+        check_record_count(header)
+        if not is_limited and is_valid_with_keys(batch, header, max_batch_bytes):
+            return None
+        for columns in iterate_columns(batch, header, max_batch_bytes):
             if is_limited:
                 for index, record in enumerate(map(Record, *columns), len(keys)):
                     if record.size_bytes > max_bytes:

@@ -42,7 +42,7 @@ class DiskWatch:
         """Whether the disk hangs, or has hung recently."""
         return self._checks_until_trusted > 0
 
-    def check(self, running: "Iterable[RunningFlush]") -> None:
+    def check(self, running: Iterable[RunningFlush]) -> None:
         """Update `hangs` and the other flags, given the flushes that are still running.
 
         Call this at a fixed interval. The disk hangs if one flush has lasted for CHECKS intervals.

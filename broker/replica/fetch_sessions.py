@@ -55,7 +55,7 @@ MAX_CACHED_PARTITIONS = 100_000
 """Maximum number of partitions in all sessions together; each takes about 400 bytes."""
 NO_RESPONSE = -1
 
-Key = tuple[str, bytes, int]
+type Key = tuple[str, bytes, int]
 """Identifies a partition in a session: a topic's name without an id or, in newer versions, its id
 without a name; and the partition's index."""
 
@@ -76,7 +76,7 @@ class SessionPartition:
     )
 
     def __init__(
-        self, session: FetchSession, topic: str, topic_id: bytes, asked: "FetchRequestPartition"
+        self, session: FetchSession, topic: str, topic_id: bytes, asked: FetchRequestPartition
     ) -> None:
         self.session = session
         self.topic = topic
@@ -101,7 +101,7 @@ class SessionPartition:
             self.partition.counters.fetches += 1
         return self.idle_answer
 
-    def watch(self, partition: "Partition") -> None:
+    def watch(self, partition: Partition) -> None:
         """Ask `partition` to call `moved` at the next change of its readable records."""
         if self._watched is not partition:
             self.unwatch()
@@ -168,7 +168,7 @@ class FetchSession:
         return iter(self._partitions.values())
 
     def update(
-        self, topics: "Iterable[FetchRequestTopic]", forgotten: "Iterable[ForgottenTopic]" = ()
+        self, topics: Iterable[FetchRequestTopic], forgotten: Iterable[ForgottenTopic] = ()
     ) -> None:
         """Change the session's partitions as a request says: `topics` to fetch, others `forgotten`.
 
@@ -207,7 +207,7 @@ class FetchSession:
             self._acls_version = version
             self.moved.update(dict.fromkeys(self._partitions.values()))
 
-    def note_response(self, partition: SessionPartition, answer: "FetchResponsePartition") -> bool:
+    def note_response(self, partition: SessionPartition, answer: FetchResponsePartition) -> bool:
         """Remember a partition's answer; return whether the incremental response must include it.
 
         It must if it has records or an error, or if the high watermark or the log start has
@@ -254,7 +254,7 @@ class FetchSession:
 class FetchSessions:
     """The fetch sessions of one node, by id."""
 
-    def __init__(self, slots: int, random: "Random") -> None:
+    def __init__(self, slots: int, random: Random) -> None:
         self._slots = slots
         self._random = random
         self._sessions: dict[int, FetchSession] = {}
@@ -280,8 +280,8 @@ class FetchSessions:
     def update(
         self,
         session: FetchSession,
-        topics: "Iterable[FetchRequestTopic]",
-        forgotten: "Iterable[ForgottenTopic]",
+        topics: Iterable[FetchRequestTopic],
+        forgotten: Iterable[ForgottenTopic],
         now_ms: int,
     ) -> None:
         """Change the partitions of a session as its next request says.

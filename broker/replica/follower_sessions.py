@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 MAX_PARTITIONS = 1_000_000
 """A session with more partitions than this cannot be continued."""
 
-Owner = tuple[int, int, str]
+type Owner = tuple[int, int, str]
 """Who fetches: the follower's broker id, its broker epoch, and its principal."""
 
 
@@ -43,7 +43,7 @@ class FollowedPartition:
 
     __slots__ = ("_session", "_settled", "asked", "key", "known_offsets", "partition")
 
-    def __init__(self, session: FollowerSession, key: Key, asked: "FetchRequestPartition") -> None:
+    def __init__(self, session: FollowerSession, key: Key, asked: FetchRequestPartition) -> None:
         self.key = key
         self.asked = asked
         self.known_offsets: tuple[int, int] = NO_RESPONSE, NO_RESPONSE
@@ -103,7 +103,7 @@ class FollowerSession:
         """The partitions that each fetch has to look at, in the order in which they get records.
         Those in which the follower is fully caught up are left out."""
 
-    def update(self, request: "FetchRequest", now_ms: int) -> None:
+    def update(self, request: FetchRequest, now_ms: int) -> None:
         """Add, change and remove partitions as the session's next request says.
 
         Each partition that the request lists will be in the response, even without new records.
@@ -126,7 +126,7 @@ class FollowerSession:
         self.epoch = self.epoch % MAX_INT32 + 1
         self.requested_ms = now_ms
 
-    def note_answer(self, followed: FollowedPartition, answer: "FetchResponsePartition") -> bool:
+    def note_answer(self, followed: FollowedPartition, answer: FetchResponsePartition) -> bool:
         """Remember a partition's answer; return whether the incremental response must include it.
 
         It must if it has records, an error or a diverging epoch, or if the high watermark or the
@@ -156,7 +156,7 @@ class FollowerSessions:
         self.by_follower: dict[int, FollowerSession] = {}
         self._last_id = NO_SESSION
 
-    def find(self, request: "FetchRequest", owner: Owner) -> FollowerSession | ErrorCode:
+    def find(self, request: FetchRequest, owner: Owner) -> FollowerSession | ErrorCode:
         """Return the session that a request continues, a new one without an id, or an error."""
         if request.session_epoch in (INITIAL_EPOCH, FINAL_EPOCH):
             return FollowerSession(owner)

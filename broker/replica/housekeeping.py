@@ -64,7 +64,7 @@ WARNING_INTERVAL_S = 86_400
 
 log = logging.getLogger("minikafka.housekeeping")
 
-_Expired = dict[Partition, set[int]]
+type _Expired = dict[Partition, set[int]]
 """The base offsets of the segments that one check of retention has found expired."""
 
 
@@ -175,7 +175,7 @@ class Housekeeping:
             await self._compactor.compact_dirty_logs(self._config.log_cleaner_dedupe_buffer_size)
 
     @cached_property
-    def verifier(self) -> "Verifier":
+    def verifier(self) -> Verifier:
         """The background scan that reads all logs to find damage; created at its first use."""
         from .verifier import Verifier  # Imported on use, for a fast start.
 

@@ -30,7 +30,7 @@ class ImplicitSession(FetchSession):
         self._form: Hashable = None
         self._last_deleted: bytes | None = None
 
-    def replace(self, topics: "Iterable[FetchRequestTopic]", form: Hashable) -> None:
+    def replace(self, topics: Iterable[FetchRequestTopic], form: Hashable) -> None:
         """Take the partitions of the next request; those requested as before stay settled.
 
         `form` holds whatever else an idle partition's answer depends on, such as the version of

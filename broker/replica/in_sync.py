@@ -163,8 +163,8 @@ class InSync:
 
     def __init__(
         self,
-        image: "PartitionImage",
-        brokers: "Mapping[int, BrokerImage]",
+        image: PartitionImage,
+        brokers: Mapping[int, BrokerImage],
         epoch_start: int,
         max_lag_ms: int,
         now_ms: int,
@@ -190,7 +190,7 @@ class InSync:
         """Return the minimum ISR size for acks=all, limited to the number of replicas."""
         return min(min_insync_replicas, len(self.followers) + 1)
 
-    def update(self, image: "PartitionImage", leader_end_offset: int, now_ms: int) -> None:
+    def update(self, image: PartitionImage, leader_end_offset: int, now_ms: int) -> None:
         """Apply new partition metadata from the controller within this leader epoch."""
         self._set_followers(image, now_ms)
         if image.partition_epoch > self.partition_epoch:
@@ -317,7 +317,7 @@ class InSync:
         )
         self.proposal = IsrProposal(self._leader_epoch, self.partition_epoch, members)
 
-    def _set_followers(self, image: "PartitionImage", now_ms: int) -> None:
+    def _set_followers(self, image: PartitionImage, now_ms: int) -> None:
         """Update the table of followers from the partition's replicas.
 
         New followers that are in the ISR get time to catch up.

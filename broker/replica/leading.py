@@ -50,7 +50,7 @@ def follower_fetched(
     `Partition.advance_high_watermark` and `Partition.isr_proposal`.
     """
     in_sync, end_offset = partition.role.in_sync, partition.log.written_offset
-    if in_sync is None or not partition.role.is_serving:
+    if in_sync is None or not partition.is_leader:
         return ErrorCode.NOT_LEADER_OR_FOLLOWER
     error = in_sync.fetched(replica_id, broker_epoch, fetch_offset, end_offset, now_ms)
     if not error:

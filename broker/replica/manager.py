@@ -237,6 +237,11 @@ class ReplicaManager:
         """
         self._unwritten.append((wait, timeout_ms))
 
+    @property
+    def has_staged(self) -> bool:
+        """Whether `settle` has batches to write or requests to answer."""
+        return bool(self._unwritten or self._staged)
+
     def settle(self) -> None:
         """Write the batches that requests have staged (queued in memory), and start to flush them.
 
@@ -272,7 +277,7 @@ class ReplicaManager:
 
     def _write_staged(self, partition: Partition) -> bool:
         """Write a partition's batches; False if it is removed or its disk has become unreliable."""
-        if partition.role.is_removed:
+        if partition.is_removed:
             return False
         try:
             partition.write()
@@ -293,6 +298,7 @@ class ReplicaManager:
     async def _flush_rounds(self) -> None:
         try:
             while self._dirty or self._until_flushed:
+                self.settle()  # What is only staged would have to wait for the next round.
                 dirty, self._dirty = self._dirty, {}
                 waiting, self._until_flushed = self._until_flushed, []
                 points = [(partition, partition.log.begin_flush()) for partition in dirty]
@@ -556,7 +562,7 @@ class ReplicaManager:
         points = [(partition, partition.log.begin_flush()) for partition in partitions]
         await self._flush_files(points)
         for partition, point in points:
-            if not partition.role.is_removed:
+            if not partition.is_removed:
                 partition.log.flushed(point)
                 self._advance(partition)
 

@@ -11,17 +11,12 @@ A producer numbers its records per partition; the first and the last sequence id
     follows the last sequence (0 follows 2^31 - 1)          accepted
     comes from an unknown producer, starts at sequence 0    accepted
     comes from an unknown producer, starts elsewhere        accepted only if its state may be lost,
-                                                            and no earlier batch was rejected
+                                                            and no earlier batch is missing
     is ordinary, but the producer has an open transaction   INVALID_TXN_STATE
     anything else                                           OUT_OF_ORDER_SEQUENCE_NUMBER
 
-A producer sends batches without waiting for responses. If its first one is rejected and the second
-stored, the first can never be stored, and librdkafka reports it as written (KAFKA-15591). So the
-table also has the sequence at which a producer must continue after a rejection: `note_rejected`.
-
-If the rejection is temporary, as on a full disk, the batches behind it must get a temporary error
-too (`defer`). After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka aborts its transaction, or begins a
-new epoch and renumbers the batches of all partitions, even those that another leader has stored.
+A batch that skips a sequence first gets a retriable error, because the missing batch usually comes
+again: see `gaps.py`.
 
 Five batches are enough, because a producer has at most five in flight per partition (KIP-98). A
 retry may come after a restart, so `snapshot` and `replay` restore this table from disk.
@@ -60,11 +55,9 @@ from ...protocol.batch import MAX_SEQUENCE, TRANSACTIONAL_BIT, BatchHeader
 from ...protocol.errors import ErrorCode
 from ...protocol.markers import EPOCH_PER_TRANSACTION, Marker
 from ..log.aborted import AbortedTransaction
+from .gaps import Gaps
 
 WINDOW = 5
-MAX_DEFERRED = 2 * (WINDOW - 1)
-"""The batches that can be in flight behind a rejected one, on a connection and on its predecessor.
-If more arrive, the producer has given up the rejected one, and has to learn of the gap."""
 MAX_PRODUCERS = 10_000
 """Maximum number of idempotent producers per partition, which take about 4 MiB."""
 NO_SEQUENCE = -1
@@ -112,20 +105,6 @@ class Producer(NamedTuple):
         return batch_ms if self.transaction is None else max(batch_ms, self.transaction.marked_ms)
 
 
-class FirstSequence(NamedTuple):
-    """The sequence number that must be stored next for a producer, even if it is unknown.
-
-    An unknown producer may otherwise begin at any sequence, so a later batch could overtake one
-    that was rejected.
-    """
-
-    epoch: int
-    sequence: int
-    deferrals: int
-    """How many more of the later batches get a temporary error; see `Producers.defer`."""
-    is_old: bool = False
-
-
 class Producers:
     """The idempotent and transactional producers of one partition, by producer id."""
 
@@ -136,9 +115,7 @@ class Producers:
         self._admitted: dict[int, int] = {}
         """The epoch, by producer id, of each producer that may append transactional batches: its
         coordinator has confirmed that this partition is part of its transaction (KIP-890)."""
-        self._first_sequences: dict[int, FirstSequence] = {}
-        """By producer id, the sequence that must be stored before any later one, usually because
-        its batch was rejected. The oldest entry is first."""
+        self.gaps = Gaps()
         self.has_forgotten = False
         """Whether the state of some producer may have been dropped, for example because it expired.
         An unknown producer is then not necessarily new."""
@@ -183,39 +160,36 @@ class Producers:
         if has_own_epoch or self._producers.get(producer_id) is known:
             self._admitted[producer_id] = epoch
 
-    def begin_at(self, sequence: int, producer: tuple[int, int]) -> None:
-        """Require that an unknown producer, given as (id, epoch), stores `sequence` first.
-
-        Its later sequences are refused until it has written a batch. If this or an earlier sequence
-        is already required, that one stays. The requirement lapses at the second call of `expire`
-        from now.
-        """
-        if not self._find_earlier(sequence + 1, producer):
-            self._require(*producer, sequence, deferrals=0)
-
     def note_rejected(self, header: BatchHeader, error: ErrorCode) -> None:
         """Remember a rejected batch, so that later ones of its producer are not stored before it.
 
         This is also done for a known producer, whose state may expire before its next batch
-        arrives. If the producer will retry after `error`, its later batches are deferred.
+        arrives.
         """
         if header.producer_id >= 0 and self.check(header) is ErrorCode.NONE:
-            deferrals = MAX_DEFERRED if error.retriable else 0
-            self._require(
-                header.producer_id, header.producer_epoch, header.base_sequence, deferrals
-            )
+            producer = header.producer_id, header.producer_epoch
+            self.gaps.note_missing(producer, header.base_sequence, is_retried=error.retriable)
 
-    def defer(self, header: BatchHeader) -> bool:
-        """Whether a batch is out of order only until its producer repeats a rejected one.
+    def note_truncated(self, before: Producers, offset: int) -> None:
+        """Take over from the table before a truncation; batches from `offset` on may be lost.
 
-        Each such batch is counted, up to MAX_DEFERRED for each rejection.
+        Later batches may still be on their way, and arrive when this node leads again.
         """
+        self.gaps = before.gaps
+        self.has_forgotten |= before.has_forgotten  # A snapshot does not show that.
+        for producer_id, (epoch, batches, _) in before.items():
+            if lost := [each for each in batches if each.last_offset >= offset]:
+                producer = producer_id, epoch
+                self.gaps.note_missing(producer, lost[0].first_sequence, is_retried=True)
+        self.gaps.note_truncation()
+
+    def defer(self, header: BatchHeader, *, is_new: bool = False) -> bool:
+        """Whether a batch that `check` finds out of order gets a retriable error instead."""
         producer = header.producer_id, header.producer_epoch
-        earlier = self._find_earlier(header.base_sequence, producer)
-        if earlier is None or not earlier.deferrals:
-            return False
-        self._first_sequences[producer[0]] = earlier._replace(deferrals=earlier.deferrals - 1)
-        return True
+        known = self._producers.get(header.producer_id)
+        if known is not None or is_new:
+            self.gaps.note_expected(producer, _next_sequence(known, header.producer_epoch))
+        return self.gaps.defer(producer, header.base_sequence)
 
     def check(self, header: BatchHeader, *, is_new: bool = False) -> SentBatch | ErrorCode:
         """Return the earlier batch that this one repeats, NONE if it is new, or an error.
@@ -229,7 +203,7 @@ class Producers:
             # Without an entry, there is no sequence to compare with. If the entry may have been
             # lost, for example with the producer's last records, the producer must be able to go
             # on. But a batch must not overtake an earlier one that is known to be missing.
-            is_early = sequence > 0 if is_new else self._find_earlier(sequence, producer)
+            is_early = sequence > 0 if is_new else self.gaps.blocks(producer, sequence)
             return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER if is_early else ErrorCode.NONE
         # A newer instance has replaced this producer. If the old one could still write, both would
         # store the same work (fencing, KIP-98; chapter 12).
@@ -304,7 +278,8 @@ class Producers:
         for offset, producer_id, before in reversed(self._staged):
             epoch, batches, _ = self._producers[producer_id]
             if batches and batches[-1].base_offset == offset:  # Otherwise it is a marker.
-                self._require(producer_id, epoch, batches[-1].first_sequence, MAX_DEFERRED)
+                sequence = batches[-1].first_sequence
+                self.gaps.note_missing((producer_id, epoch), sequence, is_retried=True)
             _restore(self._producers, producer_id, before)
             self.unstable.pop(offset, None)
             first_offset = _open_transaction(before)
@@ -337,16 +312,11 @@ class Producers:
 
         Those with an open transaction, or with a batch that is being written, stay.
         """
-        if not self._producers and not self._first_sequences:
+        if not self._producers and not self.gaps.by_producer_id:
             return
         active = {each for each, producer in self.items() if producer.seen_ms >= before_ms}
         self.keep_only(active | {producer_id for _, producer_id, _ in self._staged})
-        # Many of these producers never come back. The latest ones may have batches in flight.
-        self._first_sequences = {
-            producer_id: first._replace(is_old=True)
-            for producer_id, first in self._first_sequences.items()
-            if not first.is_old
-        }
+        self.gaps.grow_older()
 
     def keep_only(self, producer_ids: Set[int]) -> None:
         """Remove all other producers, except those with an open transaction."""
@@ -390,28 +360,6 @@ class Producers:
     def __len__(self) -> int:
         return len(self._producers)
 
-    def _require(self, producer_id: int, epoch: int, sequence: int, deferrals: int) -> None:
-        """Record the sequence to store next, unless there is an earlier one or a newer epoch."""
-        entries = self._first_sequences
-        is_fenced = producer_id in entries and epoch < entries[producer_id].epoch
-        if is_fenced or self._find_earlier(sequence, (producer_id, epoch)):
-            return
-        entries.pop(producer_id, None)
-        entries[producer_id] = FirstSequence(epoch, sequence, deferrals)
-        if len(entries) > MAX_PRODUCERS:
-            del entries[next(iter(entries))]
-
-    def _find_earlier(self, sequence: int, producer: tuple[int, int]) -> FirstSequence | None:
-        """Return the sequence that a producer must store before `sequence`; None if there is none.
-
-        That is the one which `_require` has recorded for the same epoch, if it is earlier.
-        """
-        first = self._first_sequences.get(producer[0])
-        if first is None or first.epoch != producer[1]:
-            return None
-        distance = (sequence - first.sequence) & MAX_SEQUENCE
-        return first if 0 < distance <= MAX_SEQUENCE // 2 else None
-
     def _remember(self, header: BatchHeader, base_offset: int, now_ms: int) -> None:
         producer_id, epoch = header.producer_id, header.producer_epoch
         batches: tuple[SentBatch, ...] = (
@@ -423,8 +371,8 @@ class Producers:
                 now_ms,
             ),
         )
-        if self._first_sequences:
-            self._first_sequences.pop(producer_id, None)
+        if gaps := self.gaps.by_producer_id:
+            gaps.pop(producer_id, None)
         transaction = None
         known = self._producers.pop(producer_id, None)  # An active producer moves to the end.
         if known is not None:
@@ -514,15 +462,21 @@ def _restore(producers: dict[int, Producer], producer_id: int, before: Producer 
         producers[producer_id] = before
 
 
+def _next_sequence(known: Producer | None, epoch: int) -> int:
+    """Return the sequence that follows the producer's last batch in this epoch, or else 0."""
+    if known is None or known.epoch != epoch or not known.batches:
+        return 0
+    return (known.batches[-1].last_sequence + 1) & MAX_SEQUENCE
+
+
 def _check_sequence(known: Producer, header: BatchHeader) -> SentBatch | ErrorCode:
     first, last = header.base_sequence, header.last_sequence
     # The producer may have five batches in flight, so a retry can repeat any of the last five.
     for batch in known.batches:
         if batch.first_sequence == first and batch.last_sequence == last:
             return batch
-    last_sequence = known.batches[-1].last_sequence if known.batches else NO_SEQUENCE
     # A gap means that an earlier batch was lost on its way, and will be sent again. Storing this
     # one first would change the order of the records (KIP-98; chapter 5).
-    if first == (last_sequence + 1) & MAX_SEQUENCE:
+    if first == _next_sequence(known, known.epoch):
         return ErrorCode.NONE
     return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER

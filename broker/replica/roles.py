@@ -7,8 +7,9 @@
     Following                  refused   that of the leader, up to the end of its own log
     Removed                    refused   unchanged
 
-Every role has `is_serving`, `is_removed` and `in_sync`, so the path of a record reads them without
-a call. They are constants, except for a leader's `is_serving` and `in_sync`.
+`Partition.is_leader` says whether clients are served. A node that is elected does not serve them
+while it has no lease, or still has to check its log start (`StartCheck`). Every role has `in_sync`,
+so the path of a record reads it without testing the role.
 """
 
 from typing import Final
@@ -19,8 +20,7 @@ from .in_sync import InSync
 class Leading:
     """The controller has elected this node. The role lasts until it elects another one, or none."""
 
-    __slots__ = ("epoch_start", "first_epoch", "in_sync", "is_serving")
-    is_removed: Final = False
+    __slots__ = ("epoch_start", "first_epoch", "in_sync")
 
     def __init__(self, first_epoch: int, epoch_start: int) -> None:
         self.first_epoch = first_epoch
@@ -29,8 +29,6 @@ class Leading:
         """The offset at which the current leader epoch begins."""
         self.in_sync: InSync | None = None
         """The progress of the followers in this epoch; None if the partition has one replica."""
-        self.is_serving = False
-        """False while the node has no lease, or still has to check its log start (`StartCheck`)."""
 
 
 class Following:
@@ -41,8 +39,6 @@ class Following:
 
     __slots__ = ()
     in_sync: Final = None
-    is_serving: Final = False
-    is_removed: Final = False
 
 
 class Removed:
@@ -50,8 +46,6 @@ class Removed:
 
     __slots__ = ()
     in_sync: Final = None
-    is_serving: Final = False
-    is_removed: Final = True
 
 
 type Role = Leading | Following | Removed

@@ -24,7 +24,7 @@ class Scheduling(NamedTuple):
 IN_TURN = Scheduling(0, is_pipelined=False)
 """For most APIs. A request may be expensive, so only one runs in an iteration of the event loop."""
 AT_ONCE = Scheduling(SMALL_REQUEST_BYTES, is_pipelined=False)
-"""For requests that delay each record or each commit of a transaction."""
+"""For requests that delay each record, or each commit of offsets or of a transaction."""
 PIPELINED = Scheduling(SMALL_REQUEST_BYTES, is_pipelined=True)
 """As AT_ONCE, for APIs that append to the log, which keeps the order of requests. One flush and one
 round of replication then serve many requests."""

@@ -56,22 +56,22 @@ class Context:
     """How often clients were denied each operation on each type of resource."""
 
     @property
-    def groups(self) -> "GroupCoordinator":
+    def groups(self) -> GroupCoordinator:
         """The group coordinator; the first use creates it."""
         return self.coordinators.groups.start()
 
     @property
-    def transactions(self) -> "TransactionCoordinator":
+    def transactions(self) -> TransactionCoordinator:
         """The transaction coordinator; the first use creates it."""
         return self.coordinators.transactions.start()
 
     @property
-    def share_states(self) -> "ShareCoordinator":
+    def share_states(self) -> ShareCoordinator:
         """The share coordinator; the first use creates it."""
         return self.coordinators.share_states.start()
 
     @property
-    def shares(self) -> "ShareLeader":
+    def shares(self) -> ShareLeader:
         """The share partitions and share sessions of this node; the first use creates them."""
         return self.coordinators.shares.start()
 

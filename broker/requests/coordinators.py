@@ -56,22 +56,22 @@ class Coordinators:
         self.shares = OnUse(self._new_shares)
         """The share partitions that this node leads, and the share sessions."""
 
-    def _new_groups(self) -> "GroupCoordinator":
+    def _new_groups(self) -> GroupCoordinator:
         from ..group.coordinator import GroupCoordinator
 
         return GroupCoordinator(self.parts)
 
-    def _new_transactions(self) -> "TransactionCoordinator":
+    def _new_transactions(self) -> TransactionCoordinator:
         from ..transaction.coordinator import TransactionCoordinator
 
         return TransactionCoordinator(self.parts)
 
-    def _new_share_states(self) -> "ShareCoordinator":
+    def _new_share_states(self) -> ShareCoordinator:
         from ..share.coordinator import ShareCoordinator
 
         return ShareCoordinator(self.parts)
 
-    def _new_shares(self) -> "ShareLeader":
+    def _new_shares(self) -> ShareLeader:
         from ..share.leader import ShareLeader
 
         return ShareLeader(self.parts, self._live)
@@ -110,6 +110,6 @@ class Coordinators:
         await self.parts.background.stop()
         await self.parts.disconnect()
 
-    def _running(self) -> "dict[str, Coordinator[Any]]":
+    def _running(self) -> dict[str, Coordinator[Any]]:
         parts = self.by_topic.items()
         return {topic: each.running for topic, each in parts if each.running is not None}

@@ -22,7 +22,7 @@ from ..runtime.steps import begin
 from .context import Context
 from .exchange import Exchange, Handle, Route
 
-FindRoute = Callable[[int, int], Route | None]
+type FindRoute = Callable[[int, int], Route | None]
 """Returns the route for an API key and a version; None if they are not supported."""
 
 

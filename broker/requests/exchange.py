@@ -51,6 +51,8 @@ class Session:
     """The client id in the latest request."""
     software: str = ""
     """The name of the client's library, if it has sent one with ApiVersions (KIP-511)."""
+    is_producer: bool = False
+    """Whether the client has sent a produce request on this connection."""
     is_forwarded: bool = False
     """Whether the client has connected to another broker."""
     principal: str = ANONYMOUS
@@ -254,7 +256,7 @@ class Exchange:
         self._origin.fail_with(error)
 
 
-Handle = Callable[[Exchange, Any, Any], Any]
+type Handle = Callable[[Exchange, Any, Any], Any]
 """A request handler: gets the exchange, the request and the `Context`. It returns the response, a
 coroutine or `Steps` that returns it, or None if it calls `exchange.answer` later."""
 

@@ -23,7 +23,7 @@ from ..config.options import shown
 from ..runtime.refusal_log import INTERVAL_S, RefusalLog
 from .authorizer import Authorizer
 from .exchange import Session
-from .permissions import CLUSTER, CLUSTER_ACTION, DESCRIBE, TOPIC, WRITE, Access, T
+from .permissions import CLUSTER, CLUSTER_ACTION, DESCRIBE, TOPIC, WRITE, Access
 
 MAX_REMEMBERED = 1024
 """Maximum number of decisions that a session keeps."""
@@ -155,7 +155,7 @@ class LimitedAccess(Access):
             return ErrorCode.NONE
         return self.refuse(AclOperation.IDEMPOTENT_WRITE, CLUSTER)
 
-    async def visible(
+    async def visible[T](
         self, resource_type: ResourceType, items: Iterable[T], name_of: Callable[[T], str] = str
     ) -> list[T]:
         """Return the items that the client may describe. Other tasks may run in between."""

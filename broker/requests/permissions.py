@@ -10,7 +10,7 @@
 """
 
 from collections.abc import Callable, Iterable
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from ...protocol.acls import CLUSTER_NAME, RESOURCE_OPERATIONS, AclOperation, ResourceType
 from ...protocol.errors import ErrorCode
@@ -24,8 +24,6 @@ TOPIC, GROUP, CLUSTER = ResourceType.TOPIC, ResourceType.GROUP, ResourceType.CLU
 TRANSACTIONAL_ID = ResourceType.TRANSACTIONAL_ID
 CONFIG_RESOURCE = None
 """In place of a resource type: each element has its own, a topic, a group or the cluster."""
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +56,7 @@ class Permission(NamedTuple):
     """For the documentation: when the handler asks."""
 
 
-Permissions = tuple[Permission, ...]
+type Permissions = tuple[Permission, ...]
 ANYONE: Permissions = ()
 """For an API that requires no permission."""
 
@@ -108,7 +106,7 @@ class Access:
         """As `refuse`, for a producer id: it is enough to be allowed to write a topic (KIP-679)."""
         return ErrorCode.NONE
 
-    async def visible(
+    async def visible[T](
         self, resource_type: ResourceType, items: Iterable[T], name_of: Callable[[T], str] = str
     ) -> list[T]:
         """Return the items that the client may describe. Other tasks may run in between."""

@@ -58,7 +58,7 @@ _ROWS = (
         needs(DESCRIBE, TOPIC, "topics")),
     Api("metadata",                        (0, 13), IN_TURN,   LOCAL,     UNCONFIRMED,  4,
         in_handler(DESCRIBE, TOPIC) + in_handler(CREATE, TOPIC, "or cluster, to create it")),
-    Api("offset_commit",                   (2, 10), IN_TURN,   LOCAL,     CONFIRMED,    6,
+    Api("offset_commit",                   (2, 10), AT_ONCE,   LOCAL,     CONFIRMED,    6,
         needs(READ, GROUP, "group_id") + needs(READ, TOPIC, "topics")),
     Api("offset_fetch",                    (1, 10), IN_TURN,   LOCAL,     CONFIRMED,    6,
         needs(DESCRIBE, GROUP, "group_id", "groups") + in_handler(DESCRIBE, TOPIC)),

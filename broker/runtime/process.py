@@ -6,6 +6,7 @@ clock.
 """
 
 import gc
+import sys
 import time
 from collections import deque
 from typing import NamedTuple
@@ -25,6 +26,7 @@ YOUNG_OBJECTS = 3_500
 Python's 2,000 a hundred consumers would start a collection for every record. A larger number makes
 full collections longer."""
 OLDEST_GENERATION = 2
+IS_FREE_THREADED = "free-threading" in sys.version  # `sysconfig` would delay the start.
 
 
 stopwatch_s = time.perf_counter
@@ -115,7 +117,12 @@ def shorten_collections() -> None:
     A full collection visits every object, which takes a second with 60,000 groups. So whenever many
     objects have survived one, they are *frozen*: later collections skip them. They are still freed
     with their last reference, but not as part of a cycle, so numerous objects must not form any.
+
+    A free-threaded build has no generations, and also visits frozen objects. So it keeps its own
+    rule, by which a larger process collects less often.
     """
+    if IS_FREE_THREADED:
+        return
     # Every third collection may be a full one, so that few new objects pile up before it.
     gc.set_threshold(YOUNG_OBJECTS, 0, 0)
     gc.callbacks.append(_freeze_survivors)

@@ -65,7 +65,6 @@ class Admission:
         self.node_password = node_password(secret) if secret else ""
         """The password of NODE_USER; empty without a cluster secret."""
         self._decoy_key = secret.derive("decoy salts") if secret else secrets.token_bytes(32)
-        self._node_id = config.node_id
         self._first_user = read_first_user(config.sasl_first_user_file)
         self._limit = min(MAX_UNAUTHENTICATED, max_sockets // 2)
         self._waiting: dict[str, dict[Stranger, None]] = {}
@@ -75,6 +74,7 @@ class Admission:
     async def open(self, controller: Controller) -> None:
         """Take the users from the metadata; raises ConfigError if a SASL listener has none."""
         self.users = Users(controller.image, self._first_user, self._decoy_key, self.node_password)
+        controller.listeners.append(lambda record, _: self.users.revoke_deleted(record))
         for listener in self.listeners.values():
             if listener.mechanisms and not self._has_users(listener):
                 remedy = "set sasl.first.user.file to a file with NAME:PASSWORD"
@@ -85,7 +85,7 @@ class Admission:
                     f"{' or '.join(listener.mechanisms)}: {remedy}"
                 )
         if self._first_user:
-            await FirstUser(controller, self._node_id, self._first_user).store()
+            await FirstUser(controller, self._first_user).store()
 
     def _has_users(self, listener: ListenerSecurity) -> bool:
         usable = HASHES if PLAIN in listener.mechanisms else listener.mechanisms

@@ -18,7 +18,7 @@ from ...protocol.scram import HASHES, Credential, ScramServer, WrongProof
 from ..config.broker import NODE_USER
 from ..config.options import shown
 from .listeners import ListenerSecurity
-from .users import Users
+from .users import Revocable, Users
 
 NONCE_BYTES: Final = 24
 WRONG_PASSWORD: Final = "Authentication failed: Invalid username or password"
@@ -34,7 +34,7 @@ class State(Enum):
     FAILED = auto()
 
 
-class Client(Protocol):
+class Client(Revocable, Protocol):
     """The connection that authenticates."""
 
     @property
@@ -95,11 +95,12 @@ class Authentication:
     async def _answer_plain(self, message: bytes) -> bytes:
         user, password = read_plain_message(message)
         own = self._listener.plain_users.get(user)
-        is_correct = (
-            own is not None and hmac.compare_digest(password.encode(), own.text.encode())
-        ) or await self._users.has_password(
-            user, password, self._host, lambda: self._client.is_closing
-        )
+        is_correct = own is not None and hmac.compare_digest(password.encode(), own.text.encode())
+        if not is_correct:
+            self._users.track(self._client, user)
+            is_correct = await self._users.has_password(
+                user, password, self._host, lambda: self._client.is_closing
+            )
         if not is_correct:
             self._refuse_password(user)
         self._succeed(user)
@@ -116,6 +117,7 @@ class Authentication:
             return signature
         self._scram = ScramServer(self._mechanism, secrets.token_hex(NONCE_BYTES))
         self._claimed_user = user = self._scram.read_first(message)
+        self._users.track(self._client, user)
         decoy = self._users.decoy(user, self._mechanism)
         self._credential = self._users.credential(user, self._mechanism)
         return self._scram.challenge(self._credential or decoy)

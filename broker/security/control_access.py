@@ -29,7 +29,7 @@ _NO_SECRET: Final = (
 )
 log = logging.getLogger("minikafka.control")
 
-Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+type Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class PeerAccess:

@@ -203,6 +203,13 @@ class SecureAccess(PeerAccess):
         self.deadline_s = self._security.now_s() + lifetime_ms / 1000 if lifetime_ms else None
         self.is_stranger = principal == ANONYMOUS
 
+    def revoke(self, reason: str) -> None:
+        """Serve no further request, and close the connection; the reason is for the log."""
+        self._permissions = None
+        if not self.is_closing:
+            self.warn("closing a connection from %s to the control plane: %s", self._host, reason)
+            self._transport.abort()
+
     @property
     def is_closing(self) -> bool:
         """Whether the peer has left."""

@@ -1,7 +1,7 @@
 """Stores the user of `sasl.first.user.file`, if the cluster has never had a user.
 
-Only the active controller can do so, and only when all nodes know users. So a node tries at its
-start, and again after each record, such as its own election or the registration of another node.
+Only the active controller can do so. So a node tries at its start, and again after each record,
+such as that of its own election.
 """
 
 import asyncio
@@ -23,8 +23,8 @@ log = logging.getLogger("minikafka.security")
 class FirstUser:
     """The attempts of one node to store the first user."""
 
-    def __init__(self, controller: Controller, node_id: int, first: Credentials) -> None:
-        self._controller, self._node_id = controller, node_id
+    def __init__(self, controller: Controller, first: Credentials) -> None:
+        self._controller = controller
         ((self._name, self._credentials),) = first.items()
         self._attempt: asyncio.Task[None] | None = None
 
@@ -52,4 +52,4 @@ class FirstUser:
                 for mechanism, credential in self._credentials.items()
             ]
         )
-        return with_needed_format(result, image, self._node_id, self._controller.voters)
+        return with_needed_format(result, image)

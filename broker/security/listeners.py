@@ -33,7 +33,7 @@ class ListenerSecurity:
     protocol: str
     config: BrokerConfig
     """The node's options, with those of this listener in place of the general ones."""
-    keystore: "Keystore | None"
+    keystore: Keystore | None
     """None without TLS."""
     principal_rules: PrincipalRules
     mechanisms: tuple[str, ...]

@@ -11,6 +11,9 @@ for a wrong password.
 PLAIN needs PBKDF2, which takes milliseconds. It runs in one thread at a time, and the clients'
 hosts take turns. A keyed hash of a correct password is kept with its credential, so that the next
 connection needs no PBKDF2, and a new credential makes it useless.
+
+The connections of a user end with its last credential. A new password ends none, because running
+programs could not log in again.
 """
 
 import asyncio
@@ -18,15 +21,16 @@ import hashlib
 import hmac
 import secrets
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
-from weakref import WeakValueDictionary
+from typing import TYPE_CHECKING, Final, Protocol
+from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from ...hosting.text_files import pem
 from ...hosting.text_files.placeholders import is_placeholder
 from ...hosting.text_files.text_encoding import decode
 from ...protocol.scram import HASHES, MIN_ITERATIONS, Credential, credential_of, salt_password
 from ..config.broker import NODE_USER
-from ..config.options import ConfigError
+from ..config.options import ConfigError, shown
+from ..metadata.records import MetadataRecord, UserCredentialDeleted
 
 if TYPE_CHECKING:
     from ..metadata.image import Image
@@ -35,7 +39,7 @@ SALT_BYTES: Final = 32
 MAX_REMEMBERED: Final = 10_000
 """Number of credentials whose password is remembered."""
 
-Credentials = dict[str, dict[str, Credential]]
+type Credentials = dict[str, dict[str, Credential]]
 """By user and mechanism."""
 
 
@@ -71,7 +75,7 @@ def read_name_and_password(path: str) -> tuple[str, str]:
     return name, password
 
 
-def is_accepted(image: "Image", user: str, password: str) -> bool:
+def is_accepted(image: Image, user: str, password: str) -> bool:
     """Return whether the first user can log in with the password of its file."""
     return not image.has_had_users or any(
         _derive(mechanism, password, each.salt, each.iterations).stored_key == each.stored_key
@@ -84,11 +88,19 @@ def _new_credentials(password: str) -> dict[str, Credential]:
     return {each: _derive(each, password, salts[each], MIN_ITERATIONS) for each in HASHES}
 
 
+class Revocable(Protocol):
+    """A connection that ends with its user."""
+
+    def revoke(self, reason: str) -> None:
+        """Serve no further request, and close the connection; the reason is for the log."""
+        ...
+
+
 class Users:
     """The users of the cluster, as one node knows them."""
 
     def __init__(
-        self, image: "Image", first: Credentials, decoy_key: bytes, node_password: str = ""
+        self, image: Image, first: Credentials, decoy_key: bytes, node_password: str = ""
     ) -> None:
         """Made-up salts come from `decoy_key`, so that nodes with the same key agree on them."""
         self._image, self._first, self._decoy_key = image, first, decoy_key
@@ -97,6 +109,24 @@ class Users:
         self._remembered: dict[Credential, bytes] = {}
         self._hashing = asyncio.Lock()
         self._turns = WeakValueDictionary[str, asyncio.Lock]()
+        self._connections = WeakKeyDictionary[Revocable, str]()
+
+    def track(self, connection: Revocable, user: str) -> None:
+        """Revoke a connection when the user is deleted; call this before checking a credential.
+
+        Only the first call counts, because a re-authentication cannot change the user.
+        """
+        self._connections.setdefault(connection, user)
+
+    def revoke_deleted(self, record: MetadataRecord) -> None:
+        """Revoke the connections of a user if this record has deleted its last credential.
+
+        The image cannot have a new user of that name yet: a later command is a later batch.
+        """
+        if isinstance(record, UserCredentialDeleted) and record.user not in self._image.users:
+            for each in [each for each, user in self._connections.items() if user == record.user]:
+                del self._connections[each]
+                each.revoke(f"the user {shown(record.user)} was deleted")
 
     def credential(self, user: str, mechanism: str) -> Credential | None:
         """Return the user's current credential for a SCRAM mechanism."""

@@ -65,7 +65,7 @@ class Written(NamedTuple):
 class DeadLetters:
     """Writes dead letters to partitions on this node and on others."""
 
-    def __init__(self, parts: NodeParts, live: "LiveConfig") -> None:
+    def __init__(self, parts: NodeParts, live: LiveConfig) -> None:
         self._parts = parts
         self._live = live
         self._failures = RefusalLog(parts.loop.time)
@@ -92,7 +92,7 @@ class DeadLetters:
         return Written(end_offset, builder.record_count)
 
     def _letters(
-        self, group_id: str, source: Partition, runs: list[Run], topic: "TopicImage"
+        self, group_id: str, source: Partition, runs: list[Run], topic: TopicImage
     ) -> tuple[BatchBuilder, int]:
         """Return the dead letters that fit into a batch, and the offset after their records."""
         copies = self._parts.group_config(group_id).errors_deadletterqueue_copy_record_enable
@@ -109,7 +109,7 @@ class DeadLetters:
             builder.append(now_ms, letter.key, letter.value, letter.headers)
         return builder, runs[-1].end_offset
 
-    async def _find_topic(self, name: str) -> "TopicImage | str":
+    async def _find_topic(self, name: str) -> TopicImage | str:
         """Return the dead letter topic, or why it cannot be used."""
         config, topics = self._live.config, self._parts.image.topics
         prefix = config.errors_deadletterqueue_topic_name_prefix
@@ -129,7 +129,7 @@ class DeadLetters:
         values = shown(key.group_id), source, topic, reason
         self._failures.warn(log, (key.group_id, reason), message, *values)
 
-    async def _produce(self, topic: "TopicImage", index: int, batch: bytearray) -> ErrorCode:
+    async def _produce(self, topic: TopicImage, index: int, batch: bytearray) -> ErrorCode:
         """Return NONE when all in-sync replicas have the batch."""
         if topic.partitions[index].leader == self._parts.config.node_id:
             return await self._append(self._parts.replicas.find(topic.name, index), batch)

@@ -11,6 +11,11 @@ error. Its batches are sent as they are stored, so they may have records that we
 records to a session is the last one that the next fetch of the session tries. A large response
 ends with its time slice, so that other clients need not wait while many partitions are read.
 
+Each partition confirms a fetch with a write of its own (see `partition.py`), and the same one tends
+to finish first. So a fetch waits for the first partition of its session that has records, even if
+others have records or errors sooner. It goes ahead only if that write is late, so that a failed
+share coordinator does not stop the other partitions.
+
 **Task queues.** In Kafka, an acknowledgement waits behind the fetch on its connection, so a member
 that holds records has to poll with short fetches. For the group of a task queue, this broker goes
 on reading the connection, and announces that with `accepts_while_waiting` in each response:
@@ -37,7 +42,7 @@ from ..log.files import CorruptLog, StorageError
 from ..runtime.time_slice import TimeSlice
 from .leader import ShareLeader
 from .partition import OVERTIME_MS, Delivery, SharePartition, Wanted
-from .request import Client, ShareRequest
+from .request import Client, Request, ShareRequest
 from .sessions import ShareSession
 from .state import SharePartitionKey
 
@@ -70,6 +75,8 @@ class ShareFetch(ShareRequest):
         self._began_ms = leader.replicas.now_ms()
         self._is_waiting = False
         self._has_news = False
+        self._is_pending = False
+        """Whether a partition still waits for the share coordinator."""
         session.interrupt = self._interrupt
         for topic in request.topics:
             for each in topic.partitions:
@@ -79,6 +86,14 @@ class ShareFetch(ShareRequest):
         for forgotten in request.forgotten_topics_data:
             for index in forgotten.partitions:
                 session.partitions.pop(self._key(forgotten.topic_id, index), None)
+
+    def start(self, request: Request) -> None:
+        """Let the writes that confirm this fetch run beside those of its acknowledgements."""
+        super().start(request)
+        if self._unconfirmed and self._may_acquire:
+            for share in filter(None, map(self._leader.find, self._session.partitions)):
+                if not share.partition.is_alone and self._has_records(share):
+                    share.is_confirmed(self._ticket)
 
     def _entry(self, key: SharePartitionKey) -> ShareFetchResponsePartition:
         """Return the response's entry for a partition, and add it if necessary."""
@@ -134,32 +149,44 @@ class ShareFetch(ShareRequest):
     def _try(self) -> None:
         """Acquire what is available, and respond unless the fetch has to wait."""
         try:
-            may_acquire = self._may_acquire and not self._client.is_lost
-            is_pending = may_acquire and self._acquire()
-            if self._has_news or not may_acquire or (self._is_due and not is_pending):
-                self._respond(self._response(), ShareFetchResponseNodeEndpoint)
+            if self._may_acquire and not self._client.is_lost:
+                if (ready := self._find_ready()) is None:
+                    return
+                self._acquire(ready)
+                if not self._has_news and (self._is_pending or not self._is_due):
+                    return
+            self._respond(self._response(), ShareFetchResponseNodeEndpoint)
         except Exception as error:  # noqa: BLE001 - the caller may have other fetches to wake
             self.fail(error)
 
-    def _acquire(self) -> bool:
-        """Acquire records; return whether a partition still waits for the share coordinator."""
-        request, ready, is_pending = self._request, list[SharePartition](), False
+    def _find_ready(self) -> list[SharePartition] | None:
+        """Return the partitions that can deliver; None if the one whose turn it is cannot yet."""
+        ready, awaits_turn, self._is_pending = list[SharePartition](), False, False
         self._leader.replicas.lease.check()
         for key, added_ticket in self._session.partitions.items():
             share = self._open(key)
             if isinstance(share, ErrorCode):
                 self._refuse(key, share)
                 continue
-            if self._claims:
-                has_records = bool(share.claimable(self._claims.get(key, ())))
-            else:
-                has_records = share.offer(1) is not None
+            has_records = self._has_records(share)
             may_be_deposed = has_records and not share.partition.is_alone
             is_confirmed = share.is_confirmed(self._ticket if may_be_deposed else added_ticket)
             share.waiting[self._try] = not is_confirmed
-            is_pending |= not is_confirmed
+            self._is_pending |= not is_confirmed
             if has_records and is_confirmed:
                 ready.append(share)
+            elif may_be_deposed and not ready and not share.is_late:
+                awaits_turn = True
+        return None if awaits_turn else ready
+
+    def _has_records(self, share: SharePartition) -> bool:
+        if self._claims:
+            return bool(share.claimable(self._claims.get(share.key, ())))
+        return share.offer(1) is not None
+
+    def _acquire(self, ready: list[SharePartition]) -> None:
+        """Acquire records of these partitions, unless the fetch has to wait for more."""
+        request = self._request
         max_bytes = min(request.max_bytes, self._client.max_bytes)
         if ready and (
             self._is_due or self._has_min_bytes(ready, min(request.min_bytes, max_bytes))
@@ -169,7 +196,6 @@ class ShareFetch(ShareRequest):
             self._take(
                 ready, Wanted(member_id, request.max_records, max_bytes, is_record_limit, True)
             )
-        return is_pending
 
     def _open(self, key: SharePartitionKey) -> SharePartition | ErrorCode:
         """Return a share partition, or why it is not served here or has failed to load."""
@@ -201,6 +227,7 @@ class ShareFetch(ShareRequest):
                 delivery = share.claim(wanted, claimed) if claimed else share.acquire(wanted)
             except (CorruptLog, StorageError) as error:
                 self._refuse(share.key, self._client.unreadable(share, error))
+                self._end_turn(share.key)
                 continue
             if delivery is None:
                 continue
@@ -217,8 +244,9 @@ class ShareFetch(ShareRequest):
 
     def _add(self, key: SharePartitionKey, delivery: Delivery) -> None:
         self._has_news = True
-        self._session.partitions[key] = self._session.partitions.pop(key)
+        self._end_turn(key)
         entry = self._entry(key)
+        entry.error_code = 0  # An earlier attempt may have refused the partition.
         entry.records = delivery.records  # pyright: ignore[reportAttributeAccessIssue]
         entry.acquired_records = [
             ShareFetchResponseAcquiredRecords(
@@ -228,6 +256,9 @@ class ShareFetch(ShareRequest):
             )
             for run in delivery.acquired
         ]
+
+    def _end_turn(self, key: SharePartitionKey) -> None:
+        self._session.partitions[key] = self._session.partitions.pop(key)
 
     def _refuse(self, key: SharePartitionKey, error_code: ErrorCode) -> None:
         self._has_news = True

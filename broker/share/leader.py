@@ -28,7 +28,7 @@ MAX_DESCRIBED_RUNS = 1000
 class ShareLeader:
     """Keeps a share partition in memory while this node leads it and its group has a session."""
 
-    def __init__(self, parts: NodeParts, live: "LiveConfig") -> None:
+    def __init__(self, parts: NodeParts, live: LiveConfig) -> None:
         self.replicas, self.clock = parts.replicas, parts.clock
         self.sessions = ShareSessions(parts.config.group_share_max_share_sessions)
         self.counters: dict[SharePartitionKey, ShareCounters] = {}

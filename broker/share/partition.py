@@ -20,7 +20,8 @@ creates another one from the stored state.
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine, Hashable, Sequence
+from collections.abc import Callable, Coroutine, Generator, Hashable, Sequence
+from contextlib import contextmanager
 from typing import Any, NamedTuple
 
 from ...protocol.claims import QUEUE_PREFIX, RESERVED_MS
@@ -54,6 +55,8 @@ from .window import (
 
 OVERTIME_MS = 5_000
 """How much longer than `max_wait_ms` a fetch waits for the share coordinator."""
+MIN_LATE_MS = 250
+"""A write is late after this time, or after twice the time of the previous one if that is more."""
 MAX_GAP_READS = 100
 """Number of reads that find only gaps, after which other work runs before a fetch continues."""
 MAX_EXTRA_RECORDS = 10_000
@@ -109,8 +112,8 @@ class Host(NamedTuple):
     """They outlast a share partition that is closed because its group has no session."""
     take_ticket: Callable[[], int]
     start: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
-    on_task_end: "Callable[[SharePartition], None]"
-    on_close: "Callable[[SharePartition], None]"
+    on_task_end: Callable[[SharePartition], None]
+    on_close: Callable[[SharePartition], None]
 
 
 class SharePartition:
@@ -140,7 +143,10 @@ class SharePartition:
         self._config = self._parts.group_config(key.group_id)
         self.patience = Patience(OVERTIME_MS)
         """Whether the share coordinator was slow with the last write."""
+        self.is_late = False
+        """Whether the current write takes unusually long; the share coordinator may have failed."""
         self._confirmed_ticket = self._wanted_ticket = 0
+        self._late_ms = MIN_LATE_MS
         self._unconfirmed: list[tuple[int, Callable[[ErrorCode], None]]] = []
         self._timer: asyncio.TimerHandle | None = None
         self._timer_ms = 0
@@ -412,9 +418,8 @@ class SharePartition:
         """Load the state, and write until all is stored. After an error, `_storing` stays set."""
         while self._must_store():
             ticket, is_loading = self._host.take_ticket(), self.window is None
-            began_ms = self._now_ms()
-            error = await (self._load() if self.window is None else self._write(self.window))
-            self.patience.note(began_ms, self._now_ms())
+            with self._timing():
+                error = await (self._load() if self.window is None else self._write(self.window))
             if error:
                 self._fail(_as_seen_by_members(error))
                 return
@@ -428,6 +433,23 @@ class SharePartition:
                 if number <= ticket:
                     done(ErrorCode.NONE)
         self._storing = None
+
+    @contextmanager
+    def _timing(self) -> Generator[None]:
+        """Keep `is_late` and `patience` up to date during a call of the share coordinator."""
+        began_ms = self._now_ms()
+        timer = self._parts.group_loop.call_later(self._late_ms / 1000, self._note_late)
+        try:
+            yield
+        finally:
+            timer.cancel()
+        now_ms = self._now_ms()
+        self.is_late, self._late_ms = False, max(MIN_LATE_MS, 2 * (now_ms - began_ms))
+        self.patience.note(began_ms, now_ms)
+
+    def _note_late(self) -> None:
+        self.is_late = True
+        self._wake()
 
     async def _write(self, window: Window) -> ErrorCode:
         epochs, changes = (self._state_epoch, self._leader_epoch), window.take_changes()

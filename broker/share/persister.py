@@ -8,7 +8,7 @@ effect. An attempt on this node ends at the latest when the coordinator stops le
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ...protocol.api import delete_share_group_state as delete_api
 from ...protocol.api import initialize_share_group_state as initialize_api
@@ -36,8 +36,6 @@ _RETRIABLE = (
     ErrorCode.NOT_COORDINATOR,
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,  # The coordinator does not know a new topic yet.
 )
-
-T = TypeVar("T")
 
 
 class Persister:
@@ -110,7 +108,7 @@ class Persister:
             lambda found: ShareSummary(*(getattr(found, name) for name in ShareSummary._fields)),
         )
 
-    async def _call(
+    async def _call[T](
         self,
         key: SharePartitionKey,
         call: Callable[[ShareCoordinator], Awaitable[T | ErrorCode]],

@@ -97,7 +97,7 @@ class Returned(NamedTuple):
     is_given_up: bool
 
 
-Acknowledgement = tuple[int, int, Sequence[int]]
+type Acknowledgement = tuple[int, int, Sequence[int]]
 """First offset, last offset, and one type for all offsets or one for each."""
 
 

@@ -140,7 +140,7 @@ class MarkerWriter:
     def __init__(
         self,
         node_id: int,
-        image: "Image",
+        image: Image,
         replicas: ReplicaManager,
         clock: WallClock,
         brokers: Brokers,

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 class Participation:
     """Asks the coordinator of a transactional id, on this node or on another one."""
 
-    def __init__(self, parts: NodeParts, local: "Callable[[], TransactionCoordinator]") -> None:
+    def __init__(self, parts: NodeParts, local: Callable[[], TransactionCoordinator]) -> None:
         """Take the function that returns the coordinator on this node, which may not exist yet."""
         self._parts = parts
         self._local = local

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from difflib import get_close_matches
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -11,10 +11,8 @@ from ...client.administration.configs import AlterConfigOperation
 from ..failure import Failure
 from ..pairs import read_pairs
 
-F = TypeVar("F", bound=Callable[..., Any])
 
-
-def change_options(noun: str) -> Callable[[F], F]:
+def change_options[F: Callable[..., Any]](noun: str) -> Callable[[F], F]:
     """Add the arguments `pairs` and `deleted` to a command for a topic, a group or a broker."""
     pairs = click.option(
         "-c", "pairs", metavar="KEY=VALUE", multiple=True, help=f"Set an option of the {noun}."

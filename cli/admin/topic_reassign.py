@@ -37,7 +37,7 @@ from ..terminal.table import show
 POLL_S: Final = 0.5
 THROTTLED_RATE: Final = "follower.replication.throttled.rate"
 MIN_INSYNC_REPLICAS: Final = "min.insync.replicas"
-Assignment = Mapping[TopicPartition, Sequence[int]]
+type Assignment = Mapping[TopicPartition, Sequence[int]]
 """The replicas of partitions, the preferred leader first."""
 
 

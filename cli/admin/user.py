@@ -162,7 +162,7 @@ def list_(output: str, bootstrap: command.Bootstrap) -> None:
 def delete(names: tuple[str, ...], output: str, bootstrap: command.Bootstrap) -> None:
     """Delete users; their ACLs stay.
 
-    The cluster refuses to delete its last super user.
+    A minikafka cluster closes their connections, and refuses to delete its last super user.
 
     \b
     Example:

@@ -34,7 +34,7 @@ from typing import Final
 
 from ...broker.config.broker import split_list
 from ...broker.log.checkpoints import encode_uuid
-from ...client.consumer import ISOLATION
+from ...client.consume.arguments import ISOLATION
 from ...client.options.config import parse_servers
 from ..client_config import VARIABLE, read_client_config
 from ..command import Bootstrap
@@ -195,6 +195,8 @@ def _topics(options: Namespace) -> int:
         value = getattr(options, name)
         command += [f"--{name.replace('_', '-')}", value] if value else []
     command += [part for pair in options.config for part in ("-c", pair)]
+    if options.action == "alter" and options.partitions:
+        command.append("--allow-moved-keys")  # Kafka's tool has neither this check nor an option.
     if options.topic is None and options.action != "describe":
         print(f"minikafka: --{options.action} needs --topic", file=sys.stderr)
         return WRONG_USAGE

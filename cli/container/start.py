@@ -65,7 +65,7 @@ READY_LINES: Final = (
 class ContainerNode(node.Node):
     """A node that logs when it is ready in Kafka's words."""
 
-    def __init__(self, config: BrokerConfig, topics: "Sequence[NewTopic]" = ()) -> None:
+    def __init__(self, config: BrokerConfig, topics: Sequence[NewTopic] = ()) -> None:
         super().__init__(config)
         self._first_topics = topics
 

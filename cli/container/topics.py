@@ -26,14 +26,14 @@ _POLICY: Final = "(?:compact|delete)"
 _ENTRY: Final = rf"([^:]+)(?::([1-9]\d{{0,8}})(?::\d+(?::({_POLICY}(?:,{_POLICY})?))?)?)?"
 
 
-def take_topics(properties: dict[str, str]) -> "list[NewTopic]":
+def take_topics(properties: dict[str, str]) -> list[NewTopic]:
     """Remove the two properties, and return the topics that they list; raises ConfigError."""
     separator = properties.pop("create.topics.separator", "") or ","
     entries = (each.strip() for each in properties.pop("create.topics", "").split(separator))
     return [_topic_of(each) for each in entries if each]
 
 
-def _topic_of(entry: str) -> "NewTopic":
+def _topic_of(entry: str) -> NewTopic:
     from ...client.administration.topics import NewTopic  # Imported on use, for a fast start.
 
     match = re.fullmatch(_ENTRY, entry)
@@ -46,7 +46,7 @@ def _topic_of(entry: str) -> "NewTopic":
     return NewTopic(name, int(partitions or -1), 1, {"cleanup.policy": policy} if policy else {})
 
 
-async def create_missing(node: Node, topics: "Sequence[NewTopic]") -> None:
+async def create_missing(node: Node, topics: Sequence[NewTopic]) -> None:
     """Create the topics that a running node lacks; raises NodeError."""
     from ...client.administration.topics import create_topics  # Imported on use, as above.
     from ...client.network.outcome import raise_first

@@ -8,7 +8,6 @@ from ...client.administration.positions import is_share_group, read_offsets, wri
 from ...client.administration.remedy import Remedy, naming
 from ...client.network.requests import EARLIEST, LATEST
 from ...client.record import OffsetAndMetadata
-from ...client.work.partitions import finished
 from ...hosting.shell_command import shell_command
 from ...protocol.acl_command import grant
 from ...protocol.errors import ErrorCode, KafkaError
@@ -16,6 +15,7 @@ from ...protocol.topic_partition import TopicPartition
 from ...tasks.admin.copying import NewOffsets
 from ...tasks.formats.names import is_delay_name
 from ...tasks.progress import first_unmoved, without_lost
+from ...worker.partitions.finished import decode_finished
 from .progress import COPY_GROUP, PartitionCopy
 from .run import Run, Side, content
 
@@ -27,10 +27,10 @@ class Group(NamedTuple):
     is_share: bool
 
 
-Offsets = Mapping[TopicPartition, OffsetAndMetadata]
-Groups = Mapping[Group, Offsets]
+type Offsets = Mapping[TopicPartition, OffsetAndMetadata]
+type Groups = Mapping[Group, Offsets]
 """The committed offsets of each group, or the start offsets of a share group."""
-Copies = Mapping[TopicPartition, PartitionCopy | NewOffsets]
+type Copies = Mapping[TopicPartition, PartitionCopy | NewOffsets]
 
 
 async def read_groups(
@@ -137,7 +137,7 @@ async def _hashes(side: Side, name: TopicPartition, offsets: range) -> set[int]:
 
 def _warn_of_repeated(run: Run, group: Group, offsets: Offsets) -> None:
     """Warn if a worker's commit lists finished records; that list is valid only at the source."""
-    names = [e for e, commit in offsets.items() if finished.decode(commit, group.name, e.partition)]
+    names = [e for e, commit in offsets.items() if decode_finished(commit, group.name, e.partition)]
     for topic in sorted({name.topic for name in names}):
         # Before the final run, workers are running, and most of their commits have such a list.
         (run.warn if run.is_final else run.say)(

@@ -19,8 +19,7 @@ from ...client.administration.permissions import if_allowed
 from ...client.delay.steps import delay_topic_of
 from ...client.network.requests import EARLIEST, LATEST, NO_OFFSET
 from ...client.reading import read_range
-from ...client.work.dead_letters.resend_log import LOG_SUFFIX
-from ...client.work.shares.group import TOPIC as DEAD_LETTER_OPTION
+from ...client.share.group_setup import TOPIC as DEAD_LETTER_OPTION
 from ...hosting.shell_command import shell_command
 from ...protocol.claims import is_task_name
 from ...protocol.errors import KafkaError
@@ -29,6 +28,7 @@ from ...registry.topic import TOPIC as SCHEMAS_TOPIC
 from ...tasks.admin.state import QueueGroup, dead_letter_topics
 from ...tasks.formats.names import is_delay_name
 from ...tasks.progress import first_unmoved
+from ...worker.dead_letters.resend_log import LOG_SUFFIX
 from .groups import Groups
 from .options import retention
 from .progress import COPY_GROUP, progress_in
@@ -36,7 +36,7 @@ from .records import source_ids
 from .run import POLL_RECORDS, CopyFailed, Run, Side
 from .transactions import describe_held_back, held_back
 
-Ranges = Mapping[TopicPartition, range]
+type Ranges = Mapping[TopicPartition, range]
 
 
 async def report(run: Run, topics: Sequence[str]) -> None:

@@ -20,7 +20,7 @@ RECORD_LIMITS: Final = (
     "message.timestamp.after.max.ms",
 )
 
-Options = Mapping[str, str | None]
+type Options = Mapping[str, str | None]
 
 
 def needed_to_keep(source: Options, destination: Options) -> dict[str, str | None]:

@@ -33,7 +33,7 @@ class Contents(NamedTuple):
     hook_count: int
 
 
-Show = Callable[[Contents, Contents], None]
+type Show = Callable[[Contents, Contents], None]
 """Gets the source and the destination of a queue that has been copied."""
 
 

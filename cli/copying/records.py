@@ -11,7 +11,7 @@ does so too: after a power failure, the source may have new records at offsets t
 
 import time
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
 from functools import partial
 from itertools import groupby
@@ -20,9 +20,11 @@ from typing import Final
 from ...client.consumer import Consumer
 from ...client.errors import KafkaError
 from ...client.network.requests import LATEST
+from ...client.produce.bulk import Span
 from ...client.produce.delivery import Delivery
 from ...client.produce.in_flight import InFlight
-from ...client.producer import Producer
+from ...client.produce.table import Arguments
+from ...client.producer import Producer, send_records
 from ...client.reading import Reader
 from ...client.record import ConsumerRecord, OffsetAndMetadata
 from ...protocol.batch import BatchHeader
@@ -48,7 +50,7 @@ CODEC_REFUSED: Final = (
     ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT,
 )
 
-Records = dict[TopicPartition, ConsumerRecord]
+type Records = dict[TopicPartition, ConsumerRecord]
 
 
 class CompressedRefused(CopyFailed):
@@ -178,7 +180,7 @@ class RecordCopier:
             raise CopyFailed(
                 f"{name.topic}-{name.partition} has records at the destination, but no progress of "
                 "a copy is stored there: another program wrote them, or the last copy is older "
-                "than offsets.retention.minutes (by default 7 days). Delete the topic there first"
+                "than offsets.retention.minutes (in Kafka 7 days). Delete the topic there first"
             )
         if (progress := progress_in(saved, self._source_ids[name.topic])) is None:
             raise CopyFailed(
@@ -299,6 +301,7 @@ class RecordCopier:
             **self._run.destination.client_options,
             compression_type=CompressionType(codec).name,
             batch_size_bytes=BATCH_BYTES,
+            check_timestamp_unit=False,
             enable_gapless_guarantee=True,  # An interrupted copy resumes after the last record.
             max_request_bytes=MAX_RECORD_BYTES,
             buffer_memory_bytes=2 * MAX_RECORD_BYTES,
@@ -310,23 +313,23 @@ class RecordCopier:
     ) -> None:
         """Write those of the records that the destination lacks."""
         copy, end = self.copies[partition], self._to_read[partition].stop
-        for record in records:
-            if record.offset >= end:
-                continue
-            if not copy.is_new(record.offset):
-                if copy.progress == CopyProgress(record.offset + 1, copy.end):
+
+        def lacking() -> Iterator[Arguments]:
+            for record in records:
+                if record.offset >= end:
+                    continue
+                if copy.is_new(record.offset):
+                    topic, index, _, timestamp, _, key, value, headers, _ = record
+                    yield topic, value, key, headers, index, timestamp
+                elif copy.progress == CopyProgress(record.offset + 1, copy.end):
                     self._compare_last(partition, record)
-                continue
-            self._last[partition] = await producer.send(
-                partition.topic,
-                record.value,
-                record.key,
-                record.headers,
-                partition.partition,
-                record.timestamp,
-            )
-            self._in_flight.add(self._last[partition])
-            self.count += 1
+
+        def note(span: Span) -> None:
+            self._in_flight.add_span(span)
+            self._last[partition] = span.delivery(len(span.tags) - 1)
+            self.count += len(span.tags)
+
+        await send_records(producer, lacking(), note)
 
     def _compare_last(self, partition: TopicPartition, record: ConsumerRecord) -> None:
         """Raise CopyFailed if `record` is not the last one that an earlier copy has written."""

@@ -1,6 +1,6 @@
 """What all steps of a copy share: the two clusters, and how to report to the user."""
 
-from collections.abc import AsyncGenerator, Callable, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -9,6 +9,7 @@ from ...client.admin import AdminClient, ConfigResource
 from ...client.administration.configs import own_values
 from ...client.administration.permissions import DENIED
 from ...client.administration.side_topics import default_configs, look_up
+from ...client.consume.open_transactions import held_back
 from ...client.network.requests import EARLIEST, list_offsets, retry
 from ...client.reading import Reader, read_range
 from ...client.record import ConsumerRecord
@@ -85,6 +86,12 @@ class Side(AdminClient):
         times, network = dict.fromkeys(names, time), self._require_running()
         found = await list_offsets(network, times, self.timeout_ms, int(is_stable))
         return {name: each.offset for name, each in found.items()}
+
+    async def held_back(
+        self, ends: Mapping[TopicPartition, int], wait_ms: int
+    ) -> list[TopicPartition]:
+        """Return the partitions in which a transaction before these ends stays open so long."""
+        return list(await held_back(self._require_running(), ends, self.timeout_ms, wait_ms))
 
     async def options_of(self, topics: Iterable[str]) -> dict[str, Options]:
         """Return the options of these topics, including those that they inherit from brokers."""

@@ -4,23 +4,19 @@ A copy reads only committed records. An open transaction hides all records after
 those of other producers (KIP-98).
 """
 
-import asyncio
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from ...client.network.requests import LATEST
 from ...protocol.topic_partition import TopicPartition
 from .run import Run, Side
 
 FINAL_WAIT_S: Final = 16 * 60
 """Brokers abort a transaction within transaction.max.timeout.ms, by default 15 minutes."""
-CHECK_EVERY_S: Final = 0.25
 
 
 async def held_back(source: Side, ends: Mapping[TopicPartition, int]) -> list[TopicPartition]:
     """Return the partitions in which an open transaction begins below these offsets."""
-    stable = await source.offsets_at(ends, LATEST, is_stable=True)
-    return [name for name, end in ends.items() if stable[name] < end]
+    return await source.held_back(ends, 0)
 
 
 async def wait_for_transactions(
@@ -30,14 +26,11 @@ async def wait_for_transactions(
 
     A final run waits for FINAL_WAIT_S instead.
     """
-    loop = asyncio.get_running_loop()
-    deadline_s = loop.time() + (FINAL_WAIT_S if run.is_final else wait_s)
-    if (names := await held_back(run.source, ends)) and loop.time() < deadline_s:
-        run.say(f"waiting for open transactions in {_listed(names)} to end or time out")
-    while names and loop.time() < deadline_s:
-        await asyncio.sleep(CHECK_EVERY_S)
-        names = await held_back(run.source, ends)
-    return names
+    wait_s = FINAL_WAIT_S if run.is_final else wait_s
+    if not (names := await held_back(run.source, ends)) or not wait_s:
+        return names
+    run.say(f"waiting for open transactions in {_listed(names)} to end or time out")
+    return await run.source.held_back(ends, int(wait_s * 1000))
 
 
 def describe_held_back(run: Run, names: Iterable[TopicPartition]) -> str:

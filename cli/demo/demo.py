@@ -21,6 +21,7 @@ import tempfile
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import AsyncExitStack
+from itertools import groupby
 from pathlib import Path
 from typing import Any, Final
 
@@ -42,7 +43,6 @@ from .writer import TOPIC, Writer
 
 MIN_RECORDS: Final = 1000
 READ_RECORDS: Final = 5000
-TIMEOUT_MS: Final = 10_000
 """Records that do not arrive within this time count as lost."""
 
 
@@ -181,12 +181,9 @@ class Demo:
         names = [TopicPartition(TOPIC, index) for index in range(PARTITIONS)]
         async with Consumer(TOPIC, **options, auto_offset_reset="earliest") as consumer:
             total = sum((await consumer.end_offsets(names)).values())
-            while ledger.read_count < total:
-                batches = await consumer.getmany(TIMEOUT_MS, READ_RECORDS)
-                if not batches:
-                    break
-                for name, records in batches.items():
-                    ledger.read(name, (record.value or b"" for record in records))
+            async for batch in consumer.batches(READ_RECORDS, until_end=True):
+                for partition, records in groupby(batch, lambda record: record.partition):
+                    ledger.read(names[partition], (record.value or b"" for record in records))
                 self._reporter.progress("records read", ledger.read_count, total)
         self._say_rate("Read", ledger.read_count, loop.time() - start_s)
 

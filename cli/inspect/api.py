@@ -26,7 +26,7 @@ LIST_COLUMNS: Final = ("key", "api", "versions", "flexible_from", "what_it_asks"
 SOURCE_COLUMNS: Final = ("message", "version", "source")
 FIELD_COLUMNS: Final = ("field", "type", "versions", "null", "tag", "default")
 
-FieldRow = tuple[tuple[str, ...], str, str, str | None, int | None, Any]
+type FieldRow = tuple[tuple[str, ...], str, str, str | None, int | None, Any]
 """The path of a field in its message, followed by the other values of FIELD_COLUMNS."""
 
 

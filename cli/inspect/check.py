@@ -40,7 +40,7 @@ TITLE_INCHES: Final = 1.3
 TEXT_COLUMNS: Final = 90
 MIN_SHARE: Final = 0.01
 """Minimum length of an operation, as a share of the width, so that it is visible."""
-Axes = Any
+type Axes = Any
 
 
 class BadHistory(Failure):

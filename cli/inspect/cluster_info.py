@@ -33,7 +33,7 @@ from .cluster_warnings import (
 BROKER_COLUMNS: Final = ("broker", "host", "port", "rack", "is_controller")
 QUORUM_COLUMNS: Final = ("node", "role", "log_end_offset", "lag")
 POLL_INTERVAL_S: Final = 0.25
-Reassignments = Mapping[TopicPartition, PartitionReassignment]
+type Reassignments = Mapping[TopicPartition, PartitionReassignment]
 
 
 class _State(NamedTuple):

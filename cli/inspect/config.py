@@ -374,6 +374,12 @@ DIFFERENCES: Final = (
         "members on one machine start almost at once, so a short wait is enough",
     ),
     Difference(
+        ("offsets.retention.minutes",),
+        "7 days",
+        "unlimited, unless there are very many unused groups",
+        "a program that runs once a month neither repeats nor skips records",
+    ),
+    Difference(
         ("offsets.topic.num.partitions", "offsets.topic.segment.bytes"),
         "50 partitions, segments of 100 MiB",
         "8 partitions, segments of 16 MiB",

@@ -45,7 +45,6 @@ NODE_OPTIONS: Final = ("-c", "broker.session.timeout.ms=2000")
 VOTERS: Final = 3
 VALUE_BYTES: Final = 100
 POLL_S: Final = 0.1
-TIMEOUT_MS: Final = 60_000
 
 
 @click.command()
@@ -215,13 +214,8 @@ class _Experiment:
         ) as consumer:
             partitions = [TopicPartition(each.topic, each.index) for each in self._watch.partitions]
             consumer.assign(partitions)
-            ends = await consumer.end_offsets(partitions)
-            while ledger.read_count < sum(ends.values()):
-                batches = await consumer.getmany(TIMEOUT_MS)
-                if not batches:
-                    break
-                for partition, records in batches.items():
-                    ledger.read(partition, (record.value or b"" for record in records))
+            async for record in consumer.until_end():
+                ledger.read(TopicPartition(record.topic, record.partition), [record.value or b""])
         self._report.acknowledged = ledger.acknowledged_count
         self._report.read = ledger.read_count
         self._report.lost = sum(fault.kind == "lost" for fault in ledger.faults())

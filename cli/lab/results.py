@@ -3,6 +3,7 @@
 import json
 import os
 import platform
+import sysconfig
 import tempfile
 from collections.abc import Coroutine, Generator, Sequence
 from contextlib import contextmanager
@@ -77,6 +78,7 @@ def scratch_directory() -> Generator[Path]:
 def describe_machine() -> dict[str, Any]:
     """Describe this machine for the results, and warn if other programs use it."""
     load, processors = load_average(), os.cpu_count() or 1
+    is_free_threaded = bool(sysconfig.get_config_var("Py_GIL_DISABLED"))
     if load is not None and load > BUSY_SHARE * processors:
         click.echo(
             f"This machine is busy (load average {load:.1f} on {processors} processors): other "
@@ -85,7 +87,7 @@ def describe_machine() -> dict[str, Any]:
         )
     return {
         "system": platform.platform(),
-        "python": platform.python_version(),
+        "python": platform.python_version() + "t" * is_free_threaded,
         "processors": processors,
         "load_average_before": load,
         "at": datetime.now(UTC).isoformat(timespec="seconds"),

@@ -205,7 +205,7 @@ def _write(path: str, line: DumpLine, output: str, verify: bool) -> None:
         click.echo(json.dumps({"file": path, "kind": line.kind, **line.fields}))
 
 
-Rows = Iterable[tuple[Any, ...]]
+type Rows = Iterable[tuple[Any, ...]]
 
 
 class SmallFile(NamedTuple):

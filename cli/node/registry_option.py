@@ -34,7 +34,7 @@ def reported() -> Generator[None]:
         raise Failure(str(error)) from error
 
 
-def listen_for_registry(address: str, option: str, *, is_insecure: bool) -> "Listener":
+def listen_for_registry(address: str, option: str, *, is_insecure: bool) -> Listener:
     """Listen on the address of the registry, the value of `option`; raises Failure."""
     from ...registry.settings import Listener
 

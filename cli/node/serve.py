@@ -227,7 +227,7 @@ def _has_nodes(directory: str) -> bool:
     return any(os.path.isdir(os.path.join(directory, f"node-{each}")) for each in (1, 2, 3))
 
 
-def _run_with_advice(config: BrokerConfig, on_ready: "OnReady | None") -> int:
+def _run_with_advice(config: BrokerConfig, on_ready: OnReady | None) -> int:
     """Run a node, and suggest commands if it waits, runs alone or is refused.
 
     The advice is imported on use, for a fast start.

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 @contextmanager
 def side_servers(
-    config: BrokerConfig, secured: "SecuredNode | None", ui: str | None, registry: str | None
+    config: BrokerConfig, secured: SecuredNode | None, ui: str | None, registry: str | None
 ) -> Generator[OnReady]:
     """Listen on these addresses; yield the function that starts the servers for a ready node."""
     choose_properties, is_insecure = client_properties_for_ui(), config.insecure_listen
@@ -60,7 +60,7 @@ def _registry_settings(
     config: BrokerConfig,
     address: tuple[str, int],
     properties: Properties,
-    secured: "SecuredNode | None",
+    secured: SecuredNode | None,
 ) -> Settings:
     """The registry is a client of the first listener, and has the certificate of that listener."""
     name = addresses.client_listeners(config)[0].name

@@ -45,7 +45,7 @@ def client_properties_for_ui() -> Callable[[str, Properties], Properties]:
     return properties
 
 
-def listen_for_ui(address: str, option: str, *, is_insecure: bool) -> "Listener":
+def listen_for_ui(address: str, option: str, *, is_insecure: bool) -> Listener:
     """Listen on the address of the web UI, the value of `option`; raises Failure."""
     from ...ui.listener import Listener  # Imported on use, for a fast start.
 

@@ -26,7 +26,9 @@ from typing import Any, Final
 import click
 
 from ...client.admin import NewTopic
+from ...client.consume.ends import Ends
 from ...client.consumer import Consumer
+from ...client.finite_consumer import FiniteConsumer
 from ...client.produce.in_flight import InFlight
 from ...client.producer import Acks, CompressionName, Producer
 from ...hosting.shell_command import shell_command
@@ -41,7 +43,6 @@ NO_OUTPUT: Final = "none"
 MAX_IN_FLIGHT: Final = 100_000
 BATCH_RECORDS: Final = 1000
 TIMEOUT_MS: Final = 5000
-POLL_MS: Final = 100
 DEFAULT_RECORD_BYTES: Final = 100
 MAX_SAMPLES: Final = 100_000
 """`bench produce` measures at most this many latencies, because each one slows the producer."""
@@ -66,7 +67,7 @@ size_option: Final = click.option(
 )
 
 
-def records_option(default: int) -> Callable[[command.Command], command.Command]:
+def records_option[Command: Callable[..., Any]](default: int) -> Callable[[Command], Command]:
     """Return a decorator that adds the option --records with this default to a command."""
     return click.option(
         "--records",
@@ -315,33 +316,24 @@ async def _consume(bootstrap: Bootstrap, topic: str, record_count: int, output: 
 
 
 async def _read(bootstrap: Bootstrap, topic: str, record_count: int, output: str) -> None:
-    consumer = Consumer(
+    consumer = FiniteConsumer(
         topic,
         **bootstrap.options,
         auto_offset_reset="earliest",
         isolation_level="read_uncommitted",  # An open transaction must not end the measurement.
-        allow_auto_create_topics=False,
+        default_api_timeout_ms=TIMEOUT_MS,
     )
     async with await command.connect(consumer):
-        ends = await consumer.end_offsets(sorted(consumer.assignment()))
-        unfinished = set(ends)
-        last_s = perf_counter()
+        ends, last_s = Ends(), perf_counter()
         measurement = Measurement("received", last_s)
-        while measurement.record_count < record_count:
-            # By position: the last offsets may have no records (compaction, ends of transactions).
-            unfinished = {each for each in unfinished if await consumer.position(each) < ends[each]}
-            if not unfinished:
-                break
-            room = min(BATCH_RECORDS, record_count - measurement.record_count)
-            batches = await consumer.getmany(POLL_MS, room)
+        while (room := min(BATCH_RECORDS, record_count - measurement.record_count)) and (
+            batches := await consumer.getmany_before(ends, room)
+        ):
             for records in batches.values():
                 size_bytes = sum(len(each.key or b"") + len(each.value or b"") for each in records)
                 measurement.add(len(records), size_bytes)
-            if batches:
-                last_s = perf_counter()
-                _print_window(measurement, last_s, output)
-            elif perf_counter() - last_s > TIMEOUT_MS / 1000:
-                raise Failure(f"no record arrived within {TIMEOUT_MS} ms")
+            last_s = perf_counter()
+            _print_window(measurement, last_s, output)
         if not measurement.record_count:
             fill = shell_command("minikafka bench produce", options=("--topic", topic))
             remedy = f"fill it with `{fill}`"

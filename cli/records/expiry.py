@@ -5,7 +5,6 @@ next check of retention deletes them.
 """
 
 import json
-import math
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -13,11 +12,11 @@ from datetime import UTC, datetime
 from typing import Final
 
 from ...client.administration.permissions import if_allowed
+from ...client.produce.expiry import looks_like_seconds, retention_ms
 from ...hosting.shell_command import shell_command
 from ...protocol.errors import ErrorCode, KafkaError
 from .. import command
 from ..command import Bootstrap
-from ..copying.options import Options, retention
 from ..copying.run import Side
 
 USUAL_RETENTION_MS: Final = 7 * 86_400_000
@@ -44,9 +43,11 @@ class Expiry:
                 servers, connector = self._bootstrap.servers, self._bootstrap.connector
                 async with Side(servers, connector, command.REQUEST_TIMEOUT_MS) as admin:
                     self._limits[topic] = await self._limit(admin, topic)
-            retention_ms, reason = self._limits[topic]
-            if timestamp_ms < now_ms - retention_ms:
+            limit_ms, reason = self._limits[topic]
+            if timestamp_ms < now_ms - limit_ms:
                 written = datetime.fromtimestamp(timestamp_ms // 1000, UTC).isoformat()
+                if looks_like_seconds(timestamp_ms, now_ms):
+                    written += " (its timestamp looks like seconds, but has to be in milliseconds)"
                 return index, (
                     f"the record is from {written}, and {reason}. To write such records anyway, "
                     "add --allow-expired"
@@ -80,12 +81,7 @@ class Expiry:
             )
         options = *KEEP_ALL, *self._bootstrap.arguments
         keep = shell_command(f"minikafka topic {action}", topic, options=options)
-        return _retention_ms(configs), (
+        return retention_ms(configs), (
             f"topic {topic} would delete it at once, with retention.ms="
             f"{configs.get('retention.ms')}. To keep it, first run `{keep}`"
         )
-
-
-def _retention_ms(configs: Options) -> float:
-    is_replaced = configs.get("message.timestamp.type") == "LogAppendTime"
-    return math.inf if is_replaced else retention(configs, "retention.ms")

@@ -50,7 +50,9 @@ async def line_batches(
         rest += chunk
         if b"\n" in chunk:
             text = bytes(rest)
-            lines = (text if is_raw else text.replace(b"\r\n", b"\n")).split(b"\n")
+            if not is_raw and b"\r" in text:  # The search for one byte is much faster.
+                text = text.replace(b"\r\n", b"\n")
+            lines = text.split(b"\n")
             rest = bytearray(lines.pop())
             yield lines
         if len(rest) > max_bytes:
@@ -87,7 +89,7 @@ async def _with_newlines(
     for chunk in start:
         yield chunk.replace(line_end, b"\n")
     async for chunk in chunks:
-        yield chunk.replace(line_end, b"\n")
+        yield chunk if line_end == b"\n" else chunk.replace(line_end, b"\n")
 
 
 def _is_binary(start: bytes) -> bool:

@@ -11,6 +11,7 @@ and the producer's buffer. Counts go to stderr; the exit status is 1 if a record
 
 import asyncio
 import os
+import re
 import stat
 import sys
 from collections import Counter
@@ -24,10 +25,10 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from ...client.produce.in_flight import InFlight
+from ...client.produce.table import Arguments, Table
 from ...client.producer import (
     MAX_REQUEST_BYTES,
     Acks,
-    Arguments,
     CompressionName,
     Producer,
     send_records,
@@ -76,6 +77,23 @@ LOOKS_LIKE_JSON: Final = (
     "the input is the output of `consume -o json`: to restore its records, add --input-format "
     "json; to write each whole line as a value, add --input-format text"
 )
+OPEN_QUOTE: Final = re.compile(rb'"(?:[^"]|"")*+')
+"""A quoted field of CSV without its end; two quotes stand for one within the field."""
+
+
+class QuotedKey(ValueError):
+    """The key delimiter or the end of a line is within a quoted field of CSV."""
+
+    def __str__(self) -> str:
+        return (
+            "the key opens a quote and does not close it, as in CSV with the delimiter or a line "
+            "break in a field. This command does not parse CSV: load it with Python's "
+            "csv.DictReader and send_many, or add --raw to keep such keys"
+        )
+
+
+class _Producer(Producer):
+    _WARNS_OF_EXPIRY = False  # The command refuses such records, unless the user allows them.
 
 
 @dataclass(frozen=True, slots=True)
@@ -176,7 +194,8 @@ def produce(
     """Write each line of the input to a topic as a record.
 
     A topic that does not exist is created, unless the broker forbids it. A line without the key
-    delimiter becomes a record without a key.
+    delimiter becomes a record without a key. The command stops at a key that opens a quote and
+    does not close it, since it does not parse CSV.
 
     Text in UTF-16 is converted to UTF-8; a byte order mark and the \\r of \\r\\n are removed. In an
     input without any \\n, \\r ends a line. --raw turns this off, but each \\n still ends a record.
@@ -243,9 +262,10 @@ async def _with_schemas(bootstrap: Bootstrap, task: Task) -> Task:
 
 async def _produce(bootstrap: Bootstrap, task: Task, descriptor: int) -> None:
     """Send every line; raises Failure if a record was not written."""
-    producer = Producer(
+    producer = _Producer(
         **bootstrap.options,
         acks=task.acks,
+        check_timestamp_unit=False,  # `Expiry` refuses such a record if it would be lost.
         compression_type=task.compression,
         max_request_bytes=task.max_request_bytes,
         request_timeout_ms=command.REQUEST_TIMEOUT_MS,
@@ -315,7 +335,7 @@ def _lines(task: Task, descriptor: int) -> AsyncIterator[list[bytes]]:
     )
 
 
-async def _check_file(bootstrap: Bootstrap, task: Task, descriptor: int) -> "Expiry | None":
+async def _check_file(bootstrap: Bootstrap, task: Task, descriptor: int) -> Expiry | None:
     """Raise Failure if a file has an expired record; for a pipe, return the check of each line."""
     if task.input_format != "json" or task.allows_expired:
         return None
@@ -339,7 +359,7 @@ async def _send_lines(
     descriptor: int,
     in_flight: InFlight,
     warnings: Counter[str],
-    expiry: "Expiry | None",
+    expiry: Expiry | None,
 ) -> None:
     """Send the records; raises Failure at the first line that is invalid."""
     may_be_backup = task.input_format is None and not task.is_raw
@@ -356,16 +376,19 @@ async def _send_lines(
         line_count += len(lines)
         unread = iter(lines)
         try:
-            await _send(producer, _records(unread, task, warnings), in_flight)
+            await _send(
+                producer, _table(lines, task) or _records(unread, task, warnings), in_flight
+            )
         except ValueError as error:
             number = line_count - length_hint(unread)
-            raise Failure(_stop_at(number, error) if task.has_json else str(error)) from error
+            is_of_line = task.has_json or isinstance(error, QuotedKey)
+            raise Failure(_stop_at(number, error) if is_of_line else str(error)) from error
         if expired:
             raise Failure(_stop_at(line_count + 1, expired[1]))
         await in_flight.settle(MAX_IN_FLIGHT)
 
 
-async def _send(producer: Producer, records: Iterator[Arguments], in_flight: InFlight) -> None:
+async def _send(producer: Producer, records: Iterable[Arguments], in_flight: InFlight) -> None:
     """Send records, and continue behind each one that is too large."""
     while True:
         try:
@@ -392,6 +415,20 @@ def _count_unusual(lines: Sequence[bytes], warnings: Counter[str]) -> None:
             warnings[HAS_CR] += 1
 
 
+def _table(lines: list[bytes], task: Task) -> Table | None:
+    """Convert all lines at once; return None if one of them needs a closer look."""
+    if task.has_json or not lines:
+        return None
+    keys, values = [task.key] * len(lines), lines
+    if task.key_delimiter is not None:
+        keys, found, values = zip(
+            *map(bytes.partition, lines, repeat(task.key_delimiter)), strict=True
+        )
+        if not all(found) or b'\n"' in b"\n".join((b"", *keys)):
+            return None
+    return Table(task.topic or "", values, keys, task.headers, task.partition)
+
+
 def _records(lines: Iterator[bytes], task: Task, warnings: Counter[str]) -> Iterator[Arguments]:
     """Convert lines one by one, so that an error belongs to the last one that was taken."""
     if task.has_json:
@@ -400,7 +437,7 @@ def _records(lines: Iterator[bytes], task: Task, warnings: Counter[str]) -> Iter
         return (_from_json(line, task) for line in lines)
     pairs: Iterable[tuple[bytes | None, bytes | None]] = zip(repeat(task.key), lines)
     if task.key_delimiter is not None:
-        pairs = _split_keys(lines, task.key_delimiter, bool(task.schemas.key), warnings)
+        pairs = _split_keys(lines, task.key_delimiter, task, warnings)
     if task.has_json:
         pairs = ((_encoded(key, "key", task), _encoded(data, "value", task)) for key, data in pairs)
     topic, headers, partition = task.topic or "", task.headers, task.partition
@@ -408,12 +445,19 @@ def _records(lines: Iterator[bytes], task: Task, warnings: Counter[str]) -> Iter
 
 
 def _split_keys(
-    lines: Iterable[bytes], delimiter: bytes, is_json: bool, warnings: Counter[str]
+    lines: Iterable[bytes], delimiter: bytes, task: Task, warnings: Counter[str]
 ) -> Iterator[tuple[bytes | None, bytes]]:
-    """Yield the key and the value of each line; a key in JSON may contain the delimiter."""
-    size = len(delimiter)
+    """Yield the key and the value of each line; a key in JSON may contain the delimiter.
+
+    Raises QuotedKey.
+    """
+    size, is_json = len(delimiter), bool(task.schemas.key)
+    quote = None if is_json or task.is_raw else b'"'
     for line in lines:
-        if (end := line.find(delimiter, json_size_bytes(line) if is_json else 0)) >= 0:
+        end = line.find(delimiter, json_size_bytes(line) if is_json else 0)
+        if line[:1] == quote and OPEN_QUOTE.fullmatch(line, 0, end if end >= 0 else len(line)):
+            raise QuotedKey
+        if end >= 0:
             yield line[:end], line[end + size :]
         else:
             warnings[NO_DELIMITER] += 1

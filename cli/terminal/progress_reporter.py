@@ -65,7 +65,7 @@ class LineReporter:
 class BarReporter:
     """Shows a bar for each kind of progress, below the lines."""
 
-    def __init__(self, bars: "Progress") -> None:
+    def __init__(self, bars: Progress) -> None:
         self._bars = bars
         self._tasks: dict[str, TaskID] = {}
 

@@ -15,11 +15,12 @@ from typing import Any, cast
 import click
 
 from ...client.options.signatures import signature_of
-from ...client.work.failure_report import describe
-from ...client.work.handler import Handler, is_generator
+from ...hosting.callables import is_generator
+from ...hosting.failure_report import describe
 from ...tasks.outbox.service import OutboxService
 from ...tasks.queue import Queue
 from ...tasks.task import Task
+from ...worker.handler import Handler
 from ..failure import Failure
 
 

@@ -41,14 +41,19 @@ def queue_row(state: QueueState, now_ms: int) -> tuple[object, ...]:
     return (
         state.name,
         kind,
-        state.waiting,
+        _count(state, "waiting"),
         oldest,
         state.workers,
-        state.delayed,
+        _count(state, "delayed"),
         due,
-        state.dead,
+        _count(state, "dead"),
         retrying,
     )
+
+
+def _count(state: QueueState, name: str) -> object:
+    count = getattr(state, name)
+    return f"at most {count}" if count and name in state.upper_bounds else count
 
 
 def _duration(span_ms: int) -> str:
@@ -85,7 +90,8 @@ def schedule_row(state: ScheduleState, now_ms: int) -> tuple[object, ...]:
     """Return the cells of SCHEDULE_COLUMNS."""
     last = None if state.last_tick_ms is None else shown_time(state.last_tick_ms)
     note = " (overdue: no worker has enqueued its job)" if state.is_overdue(now_ms) else ""
-    return state.name, state.task, state.timing, last, shown_time(state.next_tick_ms) + note
+    upcoming = None if state.is_switched_off else shown_time(state.next_tick_ms) + note
+    return state.name, state.task, state.timing, last, upcoming
 
 
 def show_found(state: QueueState, jobs: Sequence[FoundJob]) -> None:

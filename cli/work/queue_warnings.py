@@ -8,6 +8,7 @@ import click
 from ...hosting.printable import printable
 from ...hosting.shell_command import shell_command
 from ...tasks.admin.admin import Kind, PurgePlan
+from ...tasks.admin.job_states import WAITING_OR_FINISHED
 from ...tasks.admin.search import FoundJob, JobQuery
 from ...tasks.admin.state import QueueState
 from ..terminal.table import counted, shown_time
@@ -18,6 +19,11 @@ OUTBOX_NOTE: Final = (
     "Django or SQLAlchemy application; a worker of the queue sends them to the cluster"
 )
 """The cluster does not know whether a task queue has an outbox, so any of them may have one."""
+
+
+def at_most(count: str, is_bound: bool) -> str:
+    """Mark a count, such as "3 jobs", if it is only an upper bound."""
+    return f"at most {count}" if is_bound else count
 
 
 def search_notes(
@@ -39,6 +45,11 @@ def search_notes(
         yield f"note: these are the first {len(jobs)} jobs: narrow the search, or raise --limit"
     if state.group_type is not None and any(each.state == "waiting" for each in jobs):
         yield "note: a job that is listed as waiting may already be running, or have just finished"
+    if any(each.state == WAITING_OR_FINISHED for each in jobs):
+        yield (
+            "note: the cluster has not told which jobs of a partition are finished; to ask that, a "
+            "user needs the permission cluster-action"
+        )
     if jobs and state.workers == 0:
         yield f"warning: queue {state.name} has no worker"
     yield from (f"warning: {each}" for each in pause_warnings(state))
@@ -88,11 +99,11 @@ def queue_warnings(state: QueueState) -> Iterator[str]:
         jobs = counted(count, "failing job")
         yield f"queue {state.name} has {jobs} of task {task}: {error or 'the error is unknown'}"
     if state.new_dead:
-        letters = counted(state.new_dead, "dead letter")
+        letters = at_most(counted(state.new_dead, "dead letter"), "dead" in state.upper_bounds)
         topics = " and ".join(state.dead_letter_topics)
         yield f"queue {state.name} has {letters} from the last 24 hours, in {topics}"
     if state.parked:
-        jobs = counted(state.parked, "delayed job")
+        jobs = at_most(counted(state.parked, "delayed job"), "parked" in state.upper_bounds)
         yield (
             f"queue {state.name} has {jobs} that the cluster refused to enqueue when due: see the "
             "workers' logs; `minikafka queue jobs` lists such a job as parked"

@@ -4,7 +4,7 @@
     MODULE:QUEUE    -> handler_import -> serve_queues
     MODULE:OUTBOX   -> the same, without a Worker
 
-tasks/service runs the workers, and client/work/service has their defaults.
+tasks/service runs the workers, and worker/service has their defaults.
 """
 
 import contextlib
@@ -16,19 +16,9 @@ import click
 from click.core import ParameterSource
 
 from ...client.consumer import Consumer, GroupProtocol
+from ...client.share.group_setup import default_dead_letter_topic
 from ...client.share_consumer import ShareConsumer
-from ...client.work.handler import Handler, is_async, may_be_async
-from ...client.work.runners import Processes, Tasks, Threads
-from ...client.work.service import (
-    HANDLERS,
-    MAX_IN_FLIGHT,
-    STOP_TIMEOUT_S,
-    default_client_id,
-    default_max_in_flight,
-    service_consumer,
-)
-from ...client.work.shares.group import default_dead_letter_topic
-from ...client.worker import Worker
+from ...hosting.callables import is_async, may_be_async
 from ...protocol.topic_names import refuse_topic_name
 from ...tasks.cluster import QueueCluster
 from ...tasks.service.logs import DEFAULT_FORMAT, DEFAULT_LEVEL, FORMATS, LEVELS
@@ -43,6 +33,17 @@ from ...tasks.service.options import (
 from ...tasks.service.reloading import continue_in_child
 from ...tasks.service.serving import Service, serve
 from ...tasks.service.starting import importing, loaded_by_child, serve_queues, using_cluster
+from ...worker.handler import Handler
+from ...worker.runners import Processes, Tasks, Threads
+from ...worker.service import (
+    HANDLERS,
+    MAX_IN_FLIGHT,
+    STOP_TIMEOUT_S,
+    default_client_id,
+    default_max_in_flight,
+    service_consumer,
+)
+from ...worker.worker import Worker
 from .. import command
 from ..command import Bootstrap
 from ..failure import Failure

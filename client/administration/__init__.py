@@ -1,7 +1,7 @@
 """The requests of the AdminClient, and the operations on groups that combine them.
 
 topics          create, extend and delete topics; elections, reassignments, deleted records
-side_topics     creates the topics for delayed jobs and dead letters
+side_topics     creates the topics for delayed records and dead letters
 durability      repairs their configs, and those of a queue's topic
 single_copies   finds the topics with one replica in a cluster of several brokers
 configs         options of topics, brokers and groups

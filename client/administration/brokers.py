@@ -52,14 +52,14 @@ from ..network.requests import PartitionResults, partition_results, query_leader
 _UNKNOWN: Final = -1
 _FIRST_WITH_FENCED: Final = 2
 """The first version of DescribeCluster that can include fenced brokers."""
-Endpoint = tuple[str, int]
+type Endpoint = tuple[str, int]
 
 
 @dataclass(frozen=True, slots=True)
 class QuorumReplica:
     """A voter or an observer, as the leader describes it; None for unknown values.
 
-    Times are those of the leader, in ms since 1970. `endpoints` has the listeners of a voter, if
+    Times are in ms since 1970, by the leader's clock. `endpoints` has the listeners of a voter, if
     the cluster reports them (KIP-853).
     """
 
@@ -84,7 +84,7 @@ class QuorumInfo:
 
     @property
     def missing_votes(self) -> tuple[int, ...]:
-        """The ids of the voters that run with a new disk, which is only an observer (KIP-853)."""
+        """The ids of the voters that cannot vote, because they run with a new disk (KIP-853)."""
         return missing_votes(
             {each.id: each.last_fetch_ms or 0 for each in self.voters},
             ((each.id, each.last_fetch_ms or 0) for each in self.observers),

@@ -42,7 +42,7 @@ _SERVED_BY_ITS_BROKER: Final = (ConfigResourceType.BROKER, ConfigResourceType.BR
 
 
 class ConfigResource(NamedTuple):
-    """A resource with configs; `type` is a ConfigResourceType, or a later number of Kafka's."""
+    """Something with configs, such as a topic; `type` is a ConfigResourceType or another int."""
 
     type: int
     name: str
@@ -90,7 +90,7 @@ class ConfigSynonym(NamedTuple):
 class ConfigEntry:
     """One config of a resource; `value` is None for a sensitive config.
 
-    `source` is a ConfigSource and `type` a ConfigType, or a number that Kafka added later.
+    `source` is a ConfigSource and `type` a ConfigType. Values that these enums lack are plain ints.
     """
 
     name: str

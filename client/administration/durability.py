@@ -1,4 +1,4 @@
-"""Repairs the configs of an existing topic that has the only copy of its jobs (see side_topics).
+"""Repairs the configs of an existing topic that has the only copy of its records (see side_topics).
 
 A repair changes only what is wrong, so only then does it need the permission AlterConfigs.
 """
@@ -30,7 +30,7 @@ async def keep_all(network: Network, topic: str, timeout_ms: int, least_ms: int 
                 raise
             if name == "retention.ms" and int(present[name].value or 0) < least_ms:
                 raise
-            text = "topic %r keeps %s=%s, so jobs that wait beyond this limit are lost: %s"
+            text = "topic %r keeps %s=%s, so records that wait beyond this limit are lost: %s"
             log.warning(text, topic, name, present[name].value, error)
     return bool(present)
 

@@ -109,11 +109,10 @@ _MEMBERS_ONLY: Final = frozenset(
 
 @dataclass(frozen=True, slots=True, order=True)
 class GroupListing:
-    """A group in the list of its coordinator; None for fields that an older broker lacks.
+    """A group, as `list_groups` returns it; older brokers leave `state` and `type` None.
 
     `protocol_type` is "consumer" for groups of consumers, "share" for share groups, and "" for
-    groups that only store offsets. `state` requires Kafka 2.6 (KIP-518). `type` is "classic",
-    "consumer" or "share", and requires KIP-848.
+    groups that only store offsets. `type` is "classic", "consumer" or "share".
     """
 
     group_id: str
@@ -126,8 +125,8 @@ class GroupListing:
 class GroupMember:
     """A member of a group; `instance_id` is None unless the member is static (KIP-345).
 
-    `topics` is the subscription. In a classic group, it and `assignment` are empty during a
-    rebalance, and for other clients than consumers.
+    `topics` is the subscription. In a classic group, `topics` and `assignment` are empty during a
+    rebalance, and for members that are not consumers.
     """
 
     member_id: str
@@ -137,7 +136,7 @@ class GroupMember:
     topics: tuple[str, ...]
     assignment: tuple[TopicPartition, ...]
     type: str = CLASSIC
-    """The member's protocol, as a type of group; a consumer group can have classic members."""
+    """The protocol that the member uses; a "consumer" group can have "classic" members."""
     epoch: int | None = None
     """The group epoch that the member has reached; None in a classic group."""
     target_assignment: tuple[TopicPartition, ...] | None = None
@@ -161,7 +160,7 @@ class GroupDescription:
     coordinator: BrokerAddress | None
     members: tuple[GroupMember, ...]
     type: str = CLASSIC
-    """The type: "classic", "consumer" (KIP-848) or "share" (KIP-932)."""
+    """"classic", "consumer" (KIP-848) or "share" (KIP-932)."""
     epoch: int | None = None
     """Rises when members, subscriptions or their topics change; None in a classic group."""
     assignment_epoch: int | None = None

@@ -1,15 +1,13 @@
 """What a user may do: tools show the rest after a denial, or check before they start."""
 
 from collections.abc import Awaitable, Iterable, Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from ...protocol.acls import AclOperation
 from ...protocol.api.metadata import MetadataRequest
 from ...protocol.errors import ErrorCode, KafkaError
 from ..network.network import ANY_NODE, Network
 from .side_topics import look_up
-
-T = TypeVar("T")
 
 DENIED: Final = frozenset(each for each in ErrorCode if each.name.endswith("_AUTHORIZATION_FAILED"))
 _FIRST_VERSION_WITH_OPERATIONS: Final = 8

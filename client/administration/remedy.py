@@ -4,7 +4,7 @@ A response does not say which operation was denied, and the next request would o
 So the code that knows the purpose, such as a worker or a command, names all that this needs:
 
     with naming(Remedy(connector, grant("producer", queue="mail"))):
-        await send(job)
+        await send(record)
 
 The innermost remedy is the most precise, so an error keeps the first one that it gets.
 """

@@ -5,6 +5,7 @@ the coordinator of the group. Only the share coordinator tells which later recor
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from ...protocol.api.alter_share_group_offsets import (
@@ -55,6 +56,17 @@ class ShareOffset(NamedTuple):
     lag: int | None
 
 
+@dataclass(frozen=True, slots=True)
+class FinishedOffsets:
+    """The offsets that a share group has finished: those below `start`, and some `later` ones."""
+
+    start: int
+    later: set[int]
+
+    def __contains__(self, offset: object) -> bool:
+        return offset in range(self.start) or offset in self.later
+
+
 async def list_offsets(
     coordinator: Coordinator, partitions: Sequence[TopicPartition] | None, timeout_ms: int
 ) -> dict[TopicPartition, ShareOffset]:
@@ -102,8 +114,8 @@ async def describe(
 
 async def finished_offsets(
     network: Network, group_id: str, name: TopicPartition, topic_id: bytes, timeout_ms: int
-) -> set[int]:
-    """Return the finished offsets above the start offset, which the group's window limits.
+) -> FinishedOffsets:
+    """Return the finished offsets; the group's window limits those above the start offset.
 
     This needs the permission ClusterAction. The request has the leader epoch that is stored, so it
     fences no leader.
@@ -125,12 +137,14 @@ async def finished_offsets(
         outcomes,
         timeout_ms,
     )
-    return {
+    state = response.results[0].partitions[0]
+    later = {
         offset
-        for batch in response.results[0].partitions[0].state_batches
+        for batch in state.state_batches
         if batch.delivery_state in FINISHED_STATES
         for offset in range(batch.first_offset, batch.last_offset + 1)
     }
+    return FinishedOffsets(state.start_offset, later)
 
 
 async def alter_offsets(

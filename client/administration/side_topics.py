@@ -1,8 +1,8 @@
-"""Creates the side topics, which keep jobs outside of their own topics.
+"""Creates the side topics, which keep records outside of their own topics.
 
-Delayed jobs and dead letters wait in side topics, and the resend log is one too. A side topic may
-have the only copy of a job. So it never expires, and is as durable as the most durable of its
-sources. No broker may create it on first use: it would get the default retention and replicas.
+Delayed records and dead letters wait in side topics, and the resend log is one too. A side topic
+may have the only copy of a record. So it never expires, and is as durable as the most durable of
+its sources. No broker may create it on first use: it would get the default retention and replicas.
 If a reader has caused that nevertheless, the first writer lifts the limits of the retention.
 A topic without sources, such as that of a queue, is as durable as the cluster allows.
 
@@ -57,7 +57,7 @@ CONFIG_REFUSED: Final = frozenset(
     {ErrorCode.POLICY_VIOLATION, ErrorCode.INVALID_CONFIG, ErrorCode.INVALID_REQUEST}
 )
 
-Configs = Mapping[str, ConfigEntry]
+type Configs = Mapping[str, ConfigEntry]
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,7 +111,7 @@ async def lift_inherited_limits(network: Network, topic: SideTopic, timeout_ms: 
             if error.code not in CONFIG_REFUSED | {ErrorCode.TOPIC_AUTHORIZATION_FAILED}:
                 raise
             log.warning(
-                "topic %r will lose jobs or dead letters, because it has the cluster's %s=%s: "
+                "topic %r will lose records, because it has the cluster's %s=%s: "
                 "set %s=%s on it, which this client may not do (%s)",
                 *(topic.name, name, entry.value, name, value, error),
             )
@@ -220,9 +220,9 @@ async def set_config(
     await retry(network, attempt, timeout_ms)
 
 
-def room_for(max_job_bytes: int) -> int:
-    """Return the size limit for copies of jobs: they have more headers, and another codec."""
-    return min(2 * max(max_job_bytes, DEFAULT_MAX_MESSAGE_BYTES), MAX_INT32)
+def room_for(max_record_bytes: int) -> int:
+    """Return the size limit for copies of records: they have more headers, and another codec."""
+    return min(2 * max(max_record_bytes, DEFAULT_MAX_MESSAGE_BYTES), MAX_INT32)
 
 
 def durable_configs(replica_count: int, defaults: Mapping[str, str | None]) -> dict[str, str]:
@@ -283,8 +283,8 @@ async def _create(network: Network, topic: SideTopic, timeout_ms: int) -> None:
     inherited = _strictest(await configs_of(network, sources, timeout_ms))
     own = (each for each in inherited.values() if each.source == ConfigSource.DYNAMIC_TOPIC_CONFIG)
     needed = {each.name: each.value for each in own} | KEEP_ALL | dict(topic.configs)
-    max_job_bytes = _number(inherited[MAX_BYTES]) if MAX_BYTES in inherited else 0
-    tuning = {**durable, MAX_BYTES: str(room_for(max_job_bytes)), **topic.tuning}
+    max_record_bytes = _number(inherited[MAX_BYTES]) if MAX_BYTES in inherited else 0
+    tuning = {**durable, MAX_BYTES: str(room_for(max_record_bytes)), **topic.tuning}
 
     async def create(values: Mapping[str, str | None]) -> None:
         new = NewTopic(topic.name, topic.partition_count, replica_count, values)

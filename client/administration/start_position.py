@@ -38,7 +38,7 @@ class AtTime:
     time_ms: int
 
 
-StartPosition = Beginning | End | AtOffset | LastOffsets | AtTime
+type StartPosition = Beginning | End | AtOffset | LastOffsets | AtTime
 
 
 def start_offset(position: StartPosition, beginning: int, end: int, at_time: int | None) -> int:

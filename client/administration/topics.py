@@ -73,10 +73,12 @@ _LAST_DELETE_BY_NAME: Final = 5
 _ELECTION_NOT_NEEDED: Final = int(ErrorCode.ELECTION_NOT_NEEDED)
 _QUOTA_EXCEEDED: Final = int(ErrorCode.THROTTLING_QUOTA_EXCEEDED)
 
-_TopicResults = Sequence[
+type _TopicResults = Sequence[
     CreateTopicsResponseTopic | CreatePartitionsTopicResult | DeleteTopicsResponseTopic
 ]
-_ChangeTopics = Callable[[Connection, int, Set[str | None]], Awaitable[tuple[int, _TopicResults]]]
+type _ChangeTopics = Callable[
+    [Connection, int, Set[str | None]], Awaitable[tuple[int, _TopicResults]]
+]
 """Sends the change of some topics; returns the throttle time in ms, and the result of each."""
 
 HIGH_WATERMARK: Final = -1

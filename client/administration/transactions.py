@@ -50,10 +50,10 @@ _ABORT: Final = False
 
 @dataclass(frozen=True, slots=True, order=True)
 class TransactionListing:
-    """A transactional id in the list of its coordinator, a broker.
+    """A transactional id, as `list_transactions` returns it.
 
-    `state` is Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort. In the
-    first and the last two, no transaction is open.
+    `state` is Ongoing, PrepareCommit or PrepareAbort while a transaction is open, and otherwise
+    Empty, CompleteCommit or CompleteAbort.
     """
 
     transactional_id: str
@@ -66,8 +66,8 @@ class TransactionListing:
 class TransactionDescription:
     """The state of a transactional id, and its current or last transaction.
 
-    `start_ms` is in ms since 1970, and None before the first transaction. `partitions` are those of
-    the open transaction, and while it ends, those that still wait for their marker.
+    `start_ms` is in ms since 1970, and None before the first transaction. `partitions` are those in
+    which the transaction is still open.
     """
 
     transactional_id: str

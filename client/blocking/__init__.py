@@ -1,10 +1,11 @@
 """The clients for programs without an event loop: `minikafka.sync`.
 
-sync             exports the classes, and says how they differ from those for asyncio
+`sync.py` in the root exports the classes, and says how they differ from those for asyncio.
+
 producer         Producer
 consumer         Consumer
 share_consumer   ShareConsumer
-admin            AdminClient and DeadLetterTopic
+admin            AdminClient
 cluster          Cluster, with its topics and partitions
 wrappers         converts async methods to the blocking methods of these classes
 background_loop  the event loop in which they run

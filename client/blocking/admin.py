@@ -1,4 +1,4 @@
-"""The blocking admin client, and the blocking view of dead letters; see `sync.py`."""
+"""The blocking admin client; see `sync.py`."""
 
 from collections.abc import Mapping
 from typing import Any, Self
@@ -6,9 +6,8 @@ from typing import Any, Self
 from .. import admin
 from ..options.config import options_of
 from ..public_path import repr_in
-from ..work.dead_letters import topic as dead_letters
-from .background_loop import BackgroundLoop, background_loop
-from .wrappers import blocking, finishing, iterating, same_options, starting
+from .background_loop import background_loop
+from .wrappers import blocking, finishing, same_options, starting
 
 
 class AdminClient:
@@ -73,22 +72,3 @@ class AdminClient:
     create_acls = blocking(admin.AdminClient.create_acls)
     describe_acls = blocking(admin.AdminClient.describe_acls)
     delete_acls = blocking(admin.AdminClient.delete_acls)
-
-
-class DeadLetterTopic:
-    """The dead letters in one topic. Each call opens its own connections, and closes them."""
-
-    __repr__ = repr_in("minikafka.sync")
-
-    @same_options(dead_letters.DeadLetterTopic)
-    def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self._asyncio_client = dead_letters.DeadLetterTopic(*args, **kwargs)
-
-    @property
-    def _background(self) -> BackgroundLoop:
-        """The loop of the calling process: without connections, the object survives a fork."""
-        return background_loop()
-
-    letters = iterating(dead_letters.DeadLetterTopic.letters)
-    resend = blocking(dead_letters.DeadLetterTopic.resend)
-    resent_offsets = blocking(dead_letters.DeadLetterTopic.resent_offsets)

@@ -1,7 +1,7 @@
 """Passes the records of a blocking producer to the background loop, many at a time.
 
-    caller's thread:  serialize, choose the partition, encode ──> Mailbox ──> `send` returns
-    background loop:                  one wake-up for all that have come └──> accumulator
+    caller's thread:  serialize and check ──> Mailbox ──> `send` returns
+    background loop:                            └──> encode all that have come ──> accumulator
 
 The caller finds every fault of a record, so each error is raised by the call that caused it. If the
 mailbox or the buffer is full, the caller waits until the loop has appended its record.
@@ -13,19 +13,16 @@ transaction. If another thread fills the buffer at the same moment, posted recor
 beyond its limit.
 """
 
-import contextlib
 import functools
-from collections.abc import Callable, Coroutine, Generator
-from datetime import datetime, timedelta
+import threading
+from collections.abc import Callable, Coroutine
 from typing import Any, Final, cast
 
-from ...protocol.records import PLACE_BYTES
-from ..delay.topic import DelayTopic
-from ..network.metadata import TopicInfo
+from ..errors import KafkaTimeout
 from ..produce.accumulator import ADDED, BatchDelivery
-from ..produce.bulk import Encoded, Span, room_for
+from ..produce.bulk import WIDTH, Checked, Columns, Span
 from ..produce.delivery import Delivery
-from ..produce.partitioner import FunctionPartitioner
+from ..produce.table import Table
 from ..producer import Producer, Running
 from ..record import RecordMetadata
 from .record_future import FutureTracker, RecordFuture
@@ -41,44 +38,29 @@ class Mailbox:
 
     def __init__(self, running: Running, on_span: Callable[[Span], None]) -> None:
         """The loop calls `on_span` for the records that it has appended."""
-        self.ending_count = 0
-        """The calls in progress that end a transaction."""
-        self._running = running
+        self.running = running
         self._on_span = on_span
         self._buffer_bytes = running.accumulator.settings.buffer_memory_bytes
-        self._records: list[Encoded] = []
+        self._records: list[Any] = []
+        """The items of all records; see `Columns.of`."""
         self._size_bytes = 0
         self._is_announced = False
 
-    def topic(self, name: str, partition: int | None) -> TopicInfo | None:
-        """Return a topic; None if the loop has to look it up, or to refuse the record."""
-        running = self._running
-        known = running.topics.get(name)
-        if known is None or running.sender.refusal is not None:
-            return None
-        if partition is None or (type(partition) is int and 0 <= partition < len(known.partitions)):
-            return known
-        return None
-
-    def delay_topic(self, name: str) -> DelayTopic | None:
-        """Return the delay topic of a topic; None if the loop has to prepare it."""
-        return self._running.delay_topics.find(name)
-
-    def post(self, record: Encoded) -> bool:
+    def post(self, record: Checked) -> bool:
         """Leave a record for the loop; return False if the caller has to wait for room instead."""
-        running, room = self._running, len(record.content) + PLACE_BYTES
+        running, room = self.running, record[0]
         # This is read first, because the loop lowers it after it has used the memory.
         size_bytes = self._size_bytes + room
         if (
             size_bytes > MAX_POSTED_BYTES
             or size_bytes + running.accumulator.buffered_bytes > self._buffer_bytes
-            or len(self._records) >= MAX_POSTED
+            or len(self._records) >= MAX_POSTED * WIDTH
             or running.waiting
         ):
             return False
         try:
             self._size_bytes += room
-            self._records.append(record)
+            self._records.extend(record)
             if not self._is_announced:
                 self._is_announced = True
                 running.network.loop.call_soon_threadsafe(self.take)
@@ -87,43 +69,46 @@ class Mailbox:
             raise
         return True
 
-    @property
-    def may_refuse(self) -> bool:
-        """Whether a record that was posted before now may have missed its transaction."""
-        return self.ending_count > 0 or self._running.sender.refusal is not None
-
     def take(self) -> None:
         """Append the posted records; if the producer has stopped accepting them, they fail."""
         self._is_announced = False
-        if not (records := self._records.copy()):
+        if not (posted := self._records.copy()):
             return
-        del self._records[: len(records)]
-        if self._running.sender.refusal is None:
-            self._running.append_all(records, self._on_span)
+        del self._records[: len(posted)]
+        records = Columns.of(posted)
+        if self.running.sender.refusal is None:
+            self.running.append_all(records, self._on_span)
         else:
-            self._refuse(records, self._running.sender.refusal)
+            self._refuse(records, self.running.sender.refusal)
         # A call between reading and writing the total would let another thread change it.
-        size_bytes = room_for(records)
+        size_bytes = sum(records.sizes)
         self._size_bytes = self._size_bytes - size_bytes if self._records else 0
 
-    def _refuse(self, records: list[Encoded], error: BaseException) -> None:
-        batch = BatchDelivery(records[0].topic, -1)
-        batch.loop = self._running.network.loop
-        batch.timestamps.extend(record.timestamp_ms for record in records)
-        span = Span(batch, 0, records, ADDED)
-        for _, future in span.tags():
+    def _refuse(self, records: Columns, error: BaseException) -> None:
+        batch = BatchDelivery(records.topics[0], -1)
+        batch.loop = self.running.network.loop
+        batch.timestamps.extend(records.timestamps)
+        span = Span(batch, 0, records.tags, ADDED)
+        for future in records.tags:
             future.refusal = error
         self._on_span(span)
-        self._running.sender.fail_delivery(batch, error)
+        self.running.sender.fail_delivery(batch, error)
 
 
-def _after_posted[Method: Callable[..., Coroutine[Any, Any, None]]](method: Method) -> Method:
+def _after_posted[Method: Callable[..., Coroutine[Any, Any, None]]](
+    method: Method, *, ends_transaction: bool = False
+) -> Method:
     """Convert a method of `Producer` to one that first takes the posted records."""
 
     @functools.wraps(method)
     async def run(producer: PostingProducer, *args: Any, **kwargs: Any) -> None:
-        await producer.take_posted()
-        await method(producer, *args, **kwargs)
+        # The end is announced before the mailbox is emptied, so that no later record is overlooked.
+        producer.ending_count += ends_transaction
+        try:
+            await producer.take_posted()
+            await method(producer, *args, **kwargs)
+        finally:
+            producer.ending_count -= ends_transaction
 
     return cast(Method, run)
 
@@ -138,33 +123,55 @@ class PostingProducer(Producer):
         """The options are those of a Producer."""
         super().__init__(*args, **options)
         self.mailbox: Mailbox | None = None
-        serializes = self._key_serializer is not None or self._value_serializer is not None
-        self.has_functions = serializes or isinstance(self._partitioner, FunctionPartitioner)
-        """Whether a record needs code of the program."""
+        has_functions = self._has_serializers or self._partitioner.is_function
+        self.turn = threading.RLock() if has_functions else None
+        """Held while the program's functions run; a logging or signal handler may send again.
+
+        A consumer's `Turn` would not do: it polls, and this one is held while the buffer is full.
+        """
+        self.ending_count = 0
+        """The calls in progress that end a transaction."""
         self.has_transactions = self._transactional_id is not None
         self._futures = FutureTracker()
 
-    encode = Producer._encode
-    encode_later = Producer._encode_later
+    check = Producer._check
+    check_later = Producer._check_later
+    delay_topic_for = Producer._delay_topic_for
+    due_time = Producer._due_time
+    is_plain = Producer._is_plain
     topic_for = Producer._topic_for
-    topics_for_later = Producer._topics_for_later
-    flush = _after_posted(Producer.flush)
+    flush_for = _flush_for = _after_posted(Producer._flush_for)
     begin_transaction = _after_posted(Producer.begin_transaction)
+    commit_transaction = _after_posted(Producer.commit_transaction, ends_transaction=True)
+    abort_transaction = _after_posted(Producer.abort_transaction, ends_transaction=True)
     send_offsets_to_transaction = _after_posted(Producer.send_offsets_to_transaction)
 
-    @property
-    def max_block_ms(self) -> int:
-        """The limit of each wait of `send`."""
-        return self._max_block_ms
+    def wait_for_turn(self, turn: threading.RLock) -> None:
+        """Acquire the turn, which another thread has; raises KafkaTimeout."""
+        if not turn.acquire(True, min(self._max_block_ms / 1000, threading.TIMEOUT_MAX)):
+            raise KafkaTimeout(
+                f"another thread has been in `send` for max_block_ms={self._max_block_ms}: the "
+                "buffer is full, or a serializer or partitioner waits for a lock"
+            )
 
-    def due_time(self, delay_s: float | timedelta | None, at: datetime | None) -> tuple[int, int]:
-        """Return when a delayed record is due, and the present time, in ms since 1970."""
-        return self._due_time(delay_s, at)
-
-    async def append(self, record: Encoded) -> None:
+    async def append(self, record: Checked) -> None:
         """Append a record behind the posted ones, as soon as there is room."""
         await self.take_posted()
         await self._append_one(record, self._futures.follow)
+
+    async def append_table(self, table: Table, sender: RecordFuture) -> list[Span]:
+        """Append a table behind the posted records."""
+        spans: list[Span] = []
+
+        def note(span: Span) -> None:
+            spans.append(span)
+            span.batch.note_sender(sender.thread)
+            self._futures.watch(span.batch, sender)
+
+        await self.take_posted()
+        with self._place_for(table.topic, is_single=False) as place:
+            await self._send_all(table, note, place)
+        return spans
 
     async def result_of(self, future: RecordFuture) -> RecordMetadata:
         """Wait for a record in the loop, which is faster than a wait for its future."""
@@ -180,28 +187,6 @@ class PostingProducer(Producer):
         """Like `close`; only the caller's thread knows whether it is raising an exception."""
         self._prepare_close(raises_unseen=raises_unseen)
         await self.close(timeout)
-
-    async def commit_transaction(self) -> None:
-        """Commit all sent records; see `minikafka.Producer.commit_transaction`."""
-        with self._ending_transaction():
-            await super().commit_transaction()
-
-    async def abort_transaction(self) -> None:
-        """Abort all sent records; see `minikafka.Producer.abort_transaction`."""
-        with self._ending_transaction():
-            await super().abort_transaction()
-
-    @contextlib.contextmanager
-    def _ending_transaction(self) -> Generator[None]:
-        """Announce the end before the mailbox is emptied, so that no later record is overlooked."""
-        if (mailbox := self.mailbox) is None:
-            raise self._lifetime.not_running()
-        mailbox.ending_count += 1
-        try:
-            mailbox.take()
-            yield
-        finally:
-            mailbox.ending_count -= 1
 
     async def _start(self) -> None:
         if self._running is None:

@@ -3,18 +3,17 @@
 import contextlib
 import functools
 import sys
-import threading
-from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping
+from collections.abc import Callable, Coroutine, Generator, Iterable, Mapping, MutableSequence
 from concurrent.futures import Future
 from datetime import datetime, timedelta
-from typing import Any, Concatenate, Generic, Self
+from threading import current_thread
+from typing import Any, Concatenate, Final, Generic, Self
 
 from .. import producer
-from ..errors import KafkaTimeout
 from ..lifecycle.process_end import sigterm
-from ..network.metadata import TopicInfo
 from ..options.config import options_of
-from ..produce.bulk import Encoded
+from ..produce.bulk import Checked, Results
+from ..produce.table import Arguments, Headers, many_arguments
 from ..produce.unseen_errors import is_failure
 from ..producer import Key, Value
 from ..public_path import repr_in
@@ -24,9 +23,6 @@ from .posting import PostingProducer
 from .record_future import RecordFuture
 from .wrappers import (
     BlockingClient,
-    P,
-    Starting,
-    Wrapped,
     blocking,
     delivering,
     finishing,
@@ -34,10 +30,11 @@ from .wrappers import (
     starting,
 )
 
-Encode = Callable[[TopicInfo, producer.Arguments, RecordFuture], Encoded]
+MIN_TABLE_RECORDS: Final = 50
+"""Fewer records are posted one by one, which is faster than a wait for the loop."""
 
 
-def opening(
+def opening[Starting: BlockingClient[Any]](
     method: Callable[[Any], Coroutine[Any, Any, object]],
 ) -> Callable[[Starting], Starting]:
     """Convert a method that starts a producer, after which SIGTERM waits for its records."""
@@ -50,7 +47,7 @@ def opening(
     return start
 
 
-def closing(
+def closing[Wrapped, **P](
     method: Callable[Concatenate[Wrapped, P], Coroutine[Any, Any, None]],
 ) -> Callable[Concatenate[BlockingClient[Wrapped], P], None]:
     """Convert a method that closes a producer, after which SIGTERM need not wait for it."""
@@ -75,11 +72,7 @@ class Producer(Generic[Key, Value]):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         self._asyncio_client = PostingProducer(*args, **kwargs)
         self._background = background_loop()
-        self._turn = threading.RLock() if self._asyncio_client.has_functions else None
-        """Held while the program's functions run; a logging or signal handler may send again.
-
-        A consumer's `Turn` would not do: it polls, and this one is held while the buffer is full.
-        """
+        self._check = self._asyncio_client.check
 
     @classmethod
     def from_config(cls, config: Mapping[str, object]) -> Self:
@@ -103,7 +96,7 @@ class Producer(Generic[Key, Value]):
         topic: str,
         value: Value | None = None,
         key: Key | None = None,
-        headers: producer.Headers | None = None,
+        headers: Headers | None = None,
         partition: int | None = None,
         timestamp_ms: int | None = None,
     ) -> Future[RecordMetadata]:
@@ -123,7 +116,7 @@ class Producer(Generic[Key, Value]):
         topic: str,
         value: Value | None = None,
         key: Key | None = None,
-        headers: producer.Headers | None = None,
+        headers: Headers | None = None,
         partition: int | None = None,
         timestamp_ms: int | None = None,
     ) -> RecordMetadata:
@@ -139,12 +132,20 @@ class Producer(Generic[Key, Value]):
         partition: int | None = None,
         *,
         keys: Iterable[Key | None] | None = None,
-    ) -> list[Future[RecordMetadata]]:
+    ) -> MutableSequence[Future[RecordMetadata]]:
         """Send values in order, and return their futures; see `minikafka.Producer.send_many`."""
-        records = producer.many_arguments(topic, values, key, partition, keys)
+        records = many_arguments(topic, values, key, partition, keys)
+        background, client = self._background, self._asyncio_client
+        if background.callbacks.is_full:
+            background.wait_for_callbacks()
+        is_quiet = background.logs.is_current_thread
+        if client.is_plain(records) and len(records) >= MIN_TABLE_RECORDS and not is_quiet:
+            sender = RecordFuture(background)
+            spans = background.run(client.append_table(records, sender))
+            return Results[Future[RecordMetadata]].of(spans, sender.sibling)
         futures: list[Future[RecordMetadata]] = [self._send(each) for each in records]
-        if self._background.is_green:
-            self._background.run(self._asyncio_client.take_posted())
+        if background.is_green:
+            background.run(client.take_posted())
         return futures
 
     def send_later(
@@ -152,7 +153,7 @@ class Producer(Generic[Key, Value]):
         topic: str,
         value: Value | None = None,
         key: Key | None = None,
-        headers: producer.Headers | None = None,
+        headers: Headers | None = None,
         partition: int | None = None,
         *,
         delay_s: float | timedelta | None = None,
@@ -166,18 +167,21 @@ class Producer(Generic[Key, Value]):
         due_ms, now_ms = times_ms = client.due_time(delay_s, at)
         if due_ms <= now_ms:
             return self.send(topic, value, key, headers, partition)
-        known = self._topic_for(topic, partition)
-        waits_in = client.mailbox and client.mailbox.delay_topic(topic)
+        running = client.mailbox and client.mailbox.running
+        waits_in = running and running.topic(topic, partition) and running.delay_topics.find(topic)
         if waits_in is None:
-            known, waits_in = self._background.run(client.topics_for_later(topic, partition))
-        encode = functools.partial(client.encode_later, waits_in, times_ms)
-        arguments = topic, value, key, headers, partition, None
-        future = self._in_turn(encode, known, arguments, self._new_future())
+            waits_in = self._background.run(client.delay_topic_for(topic, partition))
+        check = functools.partial(client.check_later, waits_in, times_ms)
+        future = self._send((topic, value, key, headers, partition, None), check=check)
         if self._background.is_green:
             self._background.run(client.take_posted())
         return future
 
-    flush = finishing(PostingProducer.flush)
+    def flush(self, timeout: float | None = None, *, raise_errors: bool = True) -> None:
+        """Wait until all sent records are written; see `minikafka.Producer.flush` for errors."""
+        self._flush_for(current_thread(), timeout, raise_errors)
+
+    _flush_for = finishing(PostingProducer.flush_for)
     partitions_for = blocking(producer.Producer.partitions_for)
 
     begin_transaction = blocking(PostingProducer.begin_transaction)
@@ -204,63 +208,40 @@ class Producer(Generic[Key, Value]):
             raise
         self._background.wait_for_callbacks()
 
-    def _send(self, arguments: producer.Arguments, is_quiet: bool = False) -> RecordFuture:
-        topic, _, _, _, partition, _ = arguments
-        known = self._topic_for(topic, partition)
-        return self._in_turn(
-            self._asyncio_client.encode, known, arguments, self._new_future(is_quiet)
-        )
-
-    def _topic_for(self, topic: str, partition: int | None) -> TopicInfo:
-        """Return the topic of a record; raises the reason why the producer cannot accept it."""
-        self._background.check_caller()
-        client = self._asyncio_client
-        known = client.mailbox and client.mailbox.topic(topic, partition)
-        return known or self._background.run(client.topic_for(topic, partition))
-
-    def _new_future(self, is_quiet: bool = False) -> RecordFuture:
-        """Return a future, after a wait for callbacks that have fallen behind."""
-        background = self._background
+    def _send(
+        self,
+        arguments: Arguments,
+        is_quiet: bool = False,
+        check: Callable[..., Checked] | None = None,
+    ) -> RecordFuture:
+        """Check and post a record. This runs for every record, so it makes few calls."""
+        background, client = self._background, self._asyncio_client
+        # A logging handler may send our own warnings. Logging their failure would never end.
+        is_quiet = background.check_caller() == background.logs.thread_id or is_quiet
+        topic, value, key, headers, partition, time_ms = arguments
+        if not ((mailbox := client.mailbox) and (known := mailbox.running.topic(topic, partition))):
+            known = background.run(client.topic_for(topic, partition))
         if background.callbacks.is_full:
             background.wait_for_callbacks()
-        future = RecordFuture(background)
-        # A logging handler may send our own warnings. Logging their failure would never end.
-        if is_quiet or background.logs.is_current_thread:
-            future.is_seen = future.is_quiet = True
-        return future
-
-    def _in_turn(
-        self, encode: Encode, known: TopicInfo, record: producer.Arguments, future: RecordFuture
-    ) -> RecordFuture:
-        """Encode and post a record, while no other thread calls the program's functions."""
-        if (turn := self._turn) is None:
-            return self._post(encode(known, record, future), future)
+        future, turn = RecordFuture(background, is_quiet), client.turn
         try:  # This includes `acquire` ("No call" in `__init__.py`).
-            if not turn.acquire(False):
-                self._wait_for(turn)
-            return self._post(encode(known, record, future), future)
+            if turn is not None and not turn.acquire(False):
+                client.wait_for_turn(turn)
+            check = check or self._check
+            record = check(known, topic, value, key, headers, partition, time_ms, future)
+            # Within the turn, so that records keep the order in which they were serialized.
+            if (mailbox := client.mailbox) is None or not mailbox.post(record):
+                background.run(client.append(record))
+            elif client.has_transactions and (
+                client.ending_count or mailbox.running.sender.refusal or future.refusal
+            ):
+                background.run(client.take_posted())  # Another thread is ending the transaction.
+                if future.refusal is not None:
+                    raise future.refusal.with_traceback(None)
+            return future
         finally:
-            try:  # noqa: SIM105 - `suppress` would be a call
-                turn.release()
-            except RuntimeError:
-                pass  # This thread has not got the lock.
-
-    def _wait_for(self, turn: threading.RLock) -> None:
-        limit_ms = self._asyncio_client.max_block_ms
-        if not turn.acquire(True, min(limit_ms / 1000, threading.TIMEOUT_MAX)):
-            raise KafkaTimeout(
-                f"another thread has been in `send` for max_block_ms={limit_ms}: the buffer is "
-                "full, or a serializer or partitioner waits for a lock"
-            )
-
-    def _post(self, record: Encoded, future: RecordFuture) -> RecordFuture:
-        """Pass a record on; within the turn, so that records keep their serializers' order."""
-        client = self._asyncio_client
-        mailbox = client.mailbox
-        if mailbox is None or not mailbox.post(record):
-            self._background.run(client.append(record))
-        elif client.has_transactions and (mailbox.may_refuse or future.refusal):
-            self._background.run(client.take_posted())  # Another thread is ending the transaction.
-            if future.refusal is not None:
-                raise future.refusal.with_traceback(None)
-        return future
+            if turn is not None:
+                try:  # noqa: SIM105 - `suppress` would be a call
+                    turn.release()
+                except RuntimeError:
+                    pass  # This thread has not got the lock.

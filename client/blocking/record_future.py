@@ -35,21 +35,22 @@ class RecordFuture(Future[RecordMetadata]):
     So at least one of them calls `tell_batch`, which may run twice.
     """
 
-    batch: BatchDelivery | None = None
-    """The batch to which the loop has appended the record."""
-    index = 0
+    index: int
     refusal: BaseException | None = None
     """Why the loop has not accepted the record after it was posted."""
-    is_quiet = False
-    """Whether the record's error is not logged."""
-    is_seen = False
-    """Whether the program sees an error, so that `close` need not raise it."""
-    is_used = False
 
-    def __init__(self, background: BackgroundLoop) -> None:
+    def __init__(self, background: BackgroundLoop, is_quiet: bool = False) -> None:
+        self.batch: BatchDelivery | None = None
+        """The batch to which the loop has appended the record, at `index`."""
+        self.is_quiet = is_quiet
+        """Whether the record's error is not logged."""
+        self.is_seen = is_quiet
+        """Whether the program sees an error, so that `flush` and `close` need not raise it."""
+        self.is_used = False
         self._background = background
         self.context = contextvars.copy_context()
         """The context variables of the sender, for callbacks and logging."""
+        self.thread = threading.current_thread()
 
     if not TYPE_CHECKING:  # They would accept any attribute.
 
@@ -58,6 +59,12 @@ class RecordFuture(Future[RecordMetadata]):
                 raise AttributeError(f"a future has no attribute {name!r}")
             self._use()
             return vars(self)[name]
+
+    def sibling(self, batch: BatchDelivery, index: int) -> RecordFuture:
+        """Return the future of another record from the same call."""
+        future = RecordFuture(self._background)
+        future.context, future.batch, future.index = self.context, batch, index
+        return future
 
     def _use(self) -> None:
         """Take over the state of a plain future; threads that do this at once get the same."""
@@ -124,21 +131,18 @@ class RecordFuture(Future[RecordMetadata]):
         """Wait for the record's error, or None."""
         if not self.is_used and (outcome := self._outcome()):
             return outcome[0].error_of(outcome[1])
-        self._begin_wait(timeout)
-        return super().exception(timeout)
-
-    def _note_seen(self) -> None:
-        self.is_seen = True
-        if self.batch is not None:
-            self.batch.seen.add(self.index)
-
-    def _begin_wait(self, timeout: float | None) -> None:
         if timeout != 0 or self.done():
             self._note_seen()
         if not self.done():
             self._background.check_caller()
             if timeout != 0:
                 self._background.loop.call_soon_threadsafe(self._note_wait)
+        return super().exception(timeout)
+
+    def _note_seen(self) -> None:
+        self.is_seen = True
+        if self.batch is not None:
+            self.batch.seen.add(self.index)
 
     def _note_wait(self) -> None:
         """In the loop, which has appended a posted record by now."""
@@ -192,18 +196,22 @@ class FutureTracker:
 
     def follow(self, span: Span) -> None:
         """In the loop: give the futures that are the tags of these records their places."""
-        batch = span.batch
-        if not isinstance(waiting := batch.on_done, _Waiting):
-            waiting = batch.on_done = _Waiting()
-        for index, future in span.tags():
+        batch, futures = span.batch, span.tags
+        self.watch(batch, next((each for each in futures if not each.is_quiet), None))
+        for thread in {each.thread for each in futures}:
+            batch.note_sender(thread)
+        for index, future in enumerate(futures, span.first_index):
             future.index = index
             future.batch = batch
             if future.is_seen or future.is_used:
                 future.tell_batch()
-        if waiting.log_error is None:
-            futures = (future for _, future in span.tags() if not future.is_quiet)
-            if (first := next(futures, None)) is not None:
-                waiting.log_error = functools.partial(first.context.run, self._log)
+
+    def watch(self, batch: BatchDelivery, sender: RecordFuture | None) -> None:
+        """In the loop: prepare a batch for futures, and log its error in the context of one."""
+        if not isinstance(waiting := batch.on_done, _Waiting):
+            waiting = batch.on_done = _Waiting()
+        if waiting.log_error is None and sender is not None:
+            waiting.log_error = functools.partial(sender.context.run, self._log)
 
     def _log(self, error: BaseException) -> None:
         """Log an error only once, even if it has ended several batches."""

@@ -2,15 +2,12 @@
 
 import threading
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
+from ...hosting.real_time import block_for, monotonic_s
 from ..errors import KafkaTimeout
-from ..work.real_time import block_for, monotonic_s
 
 RETRY_S: Final = 0.001
-
-Argument = TypeVar("Argument")
-Result = TypeVar("Result")
 
 
 class Turn:
@@ -25,7 +22,9 @@ class Turn:
         self._timeout_ms = timeout_ms
         self._slot: dict[None, list[int]] = {}
 
-    def run(self, function: Callable[[Argument], Result], argument: Argument) -> Result:
+    def run[Argument, Result](
+        self, function: Callable[[Argument], Result], argument: Argument
+    ) -> Result:
         """Call a function while no other thread does; raises KafkaTimeout."""
         slot, mark = self._slot, [threading.get_ident()]
         try:

@@ -4,16 +4,13 @@
 
 import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, get_origin
+from typing import Any, Concatenate, Protocol, get_origin
 
 from ..errors import ClientNotRunning, KafkaError
 from .background_loop import BackgroundLoop, background_loop
 
-P = ParamSpec("P")
-Wrapped = TypeVar("Wrapped", covariant=True)
 
-
-class BlockingClient(Protocol[Wrapped]):
+class BlockingClient[Wrapped](Protocol):
     """A blocking client: it wraps an object that runs in the background loop."""
 
     _background: BackgroundLoop
@@ -23,9 +20,6 @@ class BlockingClient(Protocol[Wrapped]):
     def _asyncio_client(self) -> Wrapped:
         """The wrapped object; only the thread of the background loop uses it."""
         ...
-
-
-Starting = TypeVar("Starting", bound=BlockingClient[Any])
 
 
 def blocking[Wrapped, **P, Result](
@@ -69,7 +63,7 @@ def iterating[Wrapped, **P, Result](
     return run
 
 
-def starting(
+def starting[Starting: BlockingClient[Any]](
     method: Callable[[Any], Coroutine[Any, Any, object]],
 ) -> Callable[[Starting], Starting]:
     """Convert an async method that starts a client; it may have been created before a fork."""

@@ -18,7 +18,9 @@ from ..errors import DeserializationError
 from ..record import ConsumerRecord, Value
 
 Deserializer = Callable[[bytes], Value]
-RecordDeserializer = Callable[[ConsumerRecord], ConsumerRecord]
+type RecordDeserializer = Callable[[ConsumerRecord], ConsumerRecord]
+type Originals = dict[tuple[str, int, int], ConsumerRecord]
+"""Records with bytes, by topic, partition and offset."""
 
 # Twice as fast as the named tuple's own constructor. The type checker does not know its type.
 make_record: Callable[[type[ConsumerRecord], tuple[Any, ...]], ConsumerRecord]

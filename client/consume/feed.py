@@ -7,7 +7,8 @@ from ...protocol.primitives import NO_EPOCH
 from ...protocol.topic_partition import TopicPartition
 from ..feed import Feed, Reader
 from ..network.requests import EARLIEST
-from ..record import OffsetAndMetadata
+from ..record import ConsumerRecord, OffsetAndMetadata
+from .deserializing import Originals, RecordDeserializer
 from .session import ConsumerSession, RebalanceListener, SessionSettings
 from .subscription import Subscription
 
@@ -39,6 +40,8 @@ class PartitionFeed(Feed):
         self._require_running = require_running
         self._holds_partitions = False
         self._hold_ms = 0
+        self._deserialize: RecordDeserializer | None = None
+        self._originals: Originals = {}
 
     def hand_over(
         self, committer: RebalanceListener, *, holds_partitions: bool, hold_ms: int
@@ -49,6 +52,7 @@ class PartitionFeed(Feed):
         that is not eager gives up partitions only after `release`, which may take `hold_ms`.
         """
         self._hand_over()
+        self._subscription.open.turn_off()
         self.committer, self._holds_partitions, self._hold_ms = committer, holds_partitions, hold_ms
 
     def adapt(self, settings: SessionSettings) -> SessionSettings:
@@ -71,7 +75,29 @@ class PartitionFeed(Feed):
             warns_of_idle_members=False,
             commits_starts=self.commits_starts,
         )
-        return replace(settings, group=group)
+        fetcher = settings.fetcher
+        self._deserialize = fetcher.deserialize
+        if self.has_deserializers:
+            fetcher = replace(fetcher, deserialize=self._keep_and_deserialize)
+        return replace(settings, group=group, fetcher=fetcher)
+
+    @property
+    def has_deserializers(self) -> bool:
+        """Whether `deserialized` changes records."""
+        return self._deserialize is not None
+
+    def deserialized(self, record: ConsumerRecord) -> ConsumerRecord:
+        """Apply the deserializers to a record; raises DeserializationError."""
+        return record if self._deserialize is None else self._deserialize(record)
+
+    def _keep_and_deserialize(self, raw: ConsumerRecord) -> ConsumerRecord:
+        self._originals[raw[:3]] = raw
+        return self.deserialized(raw)
+
+    def take_originals(self) -> Originals:
+        """Return, as bytes, the records that were deserialized since the last call."""
+        originals, self._originals = self._originals, {}
+        return originals
 
     def limit(self, counts: Mapping[TopicPartition, int]) -> None:
         """Let `getmany` return only so many records of each partition."""

@@ -8,6 +8,8 @@ Two things from before that time decide where a partition without a committed of
 
 Neither applies to later assignments. In a group that never commits, a member that takes over a
 partition after a week would otherwise read that week's records again.
+
+If such a seek contradicts a committed offset, the read raises NoOffset (`positions`).
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -86,6 +88,11 @@ class FirstAssignment:
         """Drop the starts of these partitions."""
         for name in names:
             self.take(name)
+
+    def contradicts(self, name: TopicPartition, committed: int) -> bool:
+        """Return whether a seek that is still to be applied may lead away from this offset."""
+        seek_time = self._starts.get(name, Start()).seek_time
+        return seek_time is not None and (seek_time, committed) != (EARLIEST, 0)
 
     def take(self, name: TopicPartition) -> Start:
         """Return the start of a partition, and drop it; it is empty if there is none."""

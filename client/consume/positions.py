@@ -49,7 +49,7 @@ MAX_NAMED: Final = 5
 
 _MUST_SEEK: Final = "auto_offset_reset is none: call seek()"
 
-_Asked = tuple[PartitionState, int]
+type _Asked = tuple[PartitionState, int]
 """A partition, and how often its position had been set when the lookup began."""
 
 
@@ -58,7 +58,7 @@ class PositionSettings:
     """The consumer's options for start positions."""
 
     reset_to: Callable[[], int] | None
-    """The time, as in ListOffsets, that auto_offset_reset stands for (`consumer.reset_time`).
+    """The time, as in ListOffsets, that auto_offset_reset stands for (`arguments.reset_time`).
 
     None if a partition without a committed offset is an error.
     """
@@ -98,6 +98,8 @@ class Positions:
         self._on_update = on_update
         self._in_progress: set[_Asked] = set()
         self._uncommitted: list[PartitionState] = []
+        self._awaited: set[PartitionState] = set()
+        """The partitions that were assigned before their topic existed, until they have a start."""
 
     @property
     def starts_at_end(self) -> bool:
@@ -124,9 +126,11 @@ class Positions:
             name for name, each in self._subscription.partitions.items() if each.wants_committed
         ]
         try:
+            await self.wait_for_topics(selection or TopicSelection(name.topic for name in names))
+            self.check_topics()
             if selection is not None:
-                await self.wait_for_topics(selection)
                 names = selection.partitions(metadata.topics)
+            names = [name for name in names if not metadata.is_missing(name.topic)]
             ids = {name: metadata.topic_id(name.topic) for name in names}
             times = dict.fromkeys(names, LATEST)
             found = await self._list_offsets(times, LEADER_WAIT_MS, timeout_ms=LEADER_WAIT_MS)
@@ -181,7 +185,10 @@ class Positions:
     def check_topics(self) -> None:
         """Update `replaced`; call this after each change of the metadata."""
         self.replaced = set()
+        self._awaited.intersection_update(self._subscription.partitions.values())
         for state in self._subscription.partitions.values():
+            if state.topic_id == ZERO_UUID and self._is_missing(state):
+                self._await_topic(state)
             topic_id = self._network.metadata.topic_id(state.name.topic)
             if topic_id in (state.topic_id, ZERO_UUID):
                 continue
@@ -190,6 +197,16 @@ class Positions:
             else:
                 self.replaced.add(state)
                 self._on_update()
+
+    def _is_missing(self, state: PartitionState) -> bool:
+        return self._network.metadata.is_missing(state.name.topic)
+
+    def _await_topic(self, state: PartitionState) -> None:
+        """All records of a topic that appears later are new, so "latest" must skip none."""
+        if state.wants_committed:
+            self._awaited.add(state)
+        elif state.reset_to == LATEST:
+            state.reset(EARLIEST)
 
     def restart(self, replaced: Iterable[PartitionState]) -> None:
         """Let these replaced partitions continue in the new topic."""
@@ -274,6 +291,8 @@ class Positions:
             each = (state, state.seeks)
             if state.retry_at_ms > now_ms or each in self._in_progress or state in self.replaced:
                 continue
+            if self._is_missing(state):
+                continue
             if self._member is not None and self._member.owns_other(state.name, state.topic_id):
                 # The coordinator may give the partition of the new topic to another member.
                 state.retry_at_ms = now_ms + MAX_BACKOFF_MS
@@ -302,7 +321,8 @@ class Positions:
         If only some partitions have a leader, the positions of the others are found later, in the
         background.
         """
-        lacking = list(filter(_lacks_position, self._subscription.partitions.values()))
+        states = self._subscription.partitions.values()
+        lacking = [each for each in states if _lacks_position(each) and not self._is_missing(each)]
         await self._find_by_time([(state, state.seeks) for state in lacking], LEADER_WAIT_MS)
         for state in filter(_lacks_position, lacking):
             log.warning("%s has no leader: reading the other partitions until it has one", state)
@@ -346,24 +366,34 @@ class Positions:
         if not known_ids.items() <= new_ids.items():
             raise KafkaError.of(ErrorCode.UNKNOWN_TOPIC_ID)
         # Stable for both isolation levels: an open transaction may be about to commit a new one.
+        ids = {state.name.topic: state.topic_id for state, _ in asked}
         found = await fetch_committed(
-            self._coordinator, names, timeout_ms, require_stable=True, member=self._member
+            self._coordinator,
+            names,
+            timeout_ms,
+            require_stable=True,
+            member=self._member,
+            topic_ids=ids,
         )
         self._start_in_group([state for state, seeks in asked if state.seeks == seeks], found)
 
     def _start_in_group(self, states: list[PartitionState], found: CommittedOffsets) -> None:
-        """Start partitions, and warn of those that do not start where the program expects."""
-        not_moved: list[TopicPartition] = []
+        """Start partitions, and warn of those whose end offset at the start is unknown."""
+        commits = ((each.name, found[each.name].offset) for each in states if found.get(each.name))
+        if disputed := [each[0] for each in commits if self.first_assignment.contradicts(*each)]:
+            # All partitions fail, because a read raises an error only if it has no records.
+            self._fail(states, _seek_or_commit(disputed))
+            return
         late: list[TopicPartition] = []
         for state in states:
             committed, first = found.get(state.name), self.first_assignment.take(state.name)
-            facts = self._facts(state, first)._replace(committed=committed)
+            facts = self._facts(state, first)
+            if first.seek_time is None:  # Else it is the beginning, which may be beyond offset 0.
+                facts = facts._replace(committed=committed)
             self._start(state, facts)
             state.may_be_new = committed is None or committed.offset == 0
             if committed is not None:
                 state.committed = committed.offset
-                if first.seek_time is not None:
-                    not_moved.append(state.name)
             elif facts.reset_to not in (None, EARLIEST):
                 state.has_moving_start = first.seek_time is None
                 self._uncommitted.append(state)
@@ -375,22 +405,19 @@ class Positions:
                 "records that were written since: to read them, reset the group to that time",
                 listed(late),
             )
-        if not_moved:
-            log.warning(
-                "the seek before the first read does not apply to %s, where the group continues at "
-                "its committed offsets: seek in a listener's on_partitions_assigned, use another "
-                "group_id, or remove the seek",
-                listed(not_moved),
-            )
 
     def _facts(self, state: PartitionState, first: Start) -> Facts:
         topic_id, worker_start = self._worker_starts.pop(state.name, (None, None))
+        new_since = self.unread.start_of(state.name, self._network.now_ms())
+        if state in self._awaited:
+            self._awaited.remove(state)
+            new_since = EARLIEST
         return Facts(
             reset_to=self._settings.reset_to() if self._settings.reset_to else None,
             worker_start=worker_start if topic_id == state.topic_id else None,
             seek_time=first.seek_time,
             noted_end=first.end.start_in(state.topic_id) if first.end else None,
-            new_since=self.unread.start_of(state.name, self._network.now_ms()),
+            new_since=new_since,
             is_recreated=self._subscription.is_successor(state),
         )
 
@@ -460,6 +487,9 @@ class Positions:
             )
             if self._settings.on_skipped is not None:
                 self._settings.on_skipped(position - missing)
+            if state.end_rule is not None:
+                state.end_rule.note_deleted(range(missing, position))
+                self._subscription.interrupt()
 
     async def _list_offsets(
         self, times: Mapping[TopicPartition, int], leader_wait_ms: int | None, timeout_ms: int = 0
@@ -497,6 +527,15 @@ class Positions:
         """Set this error for those of the partitions that still lack a position."""
         for state in filter(_lacks_position, states):
             state.error = error
+
+
+def _seek_or_commit(names: list[TopicPartition]) -> NoOffset:
+    """A program may mean such a seek for each run, or only for the group's first one."""
+    return NoOffset(
+        f"the program has called a seek before its first read, but the group has committed offsets "
+        f"for {listed(names)}: to override them, seek in a listener's on_partitions_assigned, or "
+        "read without a group_id; to continue at them, replace the seek with auto_offset_reset"
+    )
 
 
 def _lacks_position(state: PartitionState) -> bool:

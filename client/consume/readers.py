@@ -1,7 +1,7 @@
-"""Who reads a consumer, and the rule that automatic commits allow one reader at a time.
+"""Who reads a consumer, and the rule that `enable_auto_commit=True` allows one reader at a time.
 
-Asking for records confirms the earlier ones. If a second task or thread asked, it would confirm a
-record that the first one is still processing. So a call for records is refused
+With that option, asking for records acknowledges the earlier ones. If a second task or thread
+asked, it would acknowledge a record that the first one is still processing. So a call is refused
 
 - while another call waits for records, and
 - while a `for` loop of another task or thread has a record.
@@ -21,7 +21,7 @@ from typing import Any, Final, NamedTuple
 
 from .ends import Ends
 
-Reader = asyncio.Task[Any] | threading.Thread
+type Reader = asyncio.Task[Any] | threading.Thread
 
 CANCEL_STEPS: Final = 10
 """The turns of the event loop that a cancelled reader gets to leave, before the next is refused."""
@@ -40,10 +40,9 @@ class Loop:
 
 
 class Call(NamedTuple):
-    """A call for records; `error` is the exception that its reader is handling."""
+    """A call for records."""
 
     reader: Reader
-    error: BaseException | None
     loop: Loop | None = None
     ends: Ends | None = None
 
@@ -57,20 +56,20 @@ class SoleReader:
         self._loop: Loop | None = None
 
     async def admit(self, call: Call, has_records: bool) -> None:
-        """Raise RuntimeError beside another reader; `has_records` if some are unconfirmed."""
+        """Raise RuntimeError beside another reader; `has_records` if some are open."""
         for _ in range(CANCEL_STEPS):
             rival = self.waiting or (self._other_looper(call) if has_records else None)
             if rival is None:
                 is_own = call.loop is not None and call.loop.starter is call.reader
                 self._loop = call.loop if is_own else None
                 return
-            if isinstance(rival, threading.Thread) or not rival.cancelling():
+            if not (isinstance(rival, asyncio.Task) and rival.cancelling()):
                 break
             await sleep(0)
         raise RuntimeError(
-            "another task or thread is reading from this consumer, and automatic commits would "
-            "cover the records that it has not finished: use a Worker to process records "
-            "concurrently, or a consumer for each reader"
+            "another task or thread is reading from this consumer, and enable_auto_commit=True "
+            "would commit the records that it has not finished: use max_unacknowledged and "
+            "acknowledge() instead, or a Worker, or a consumer for each reader"
         )
 
     def _other_looper(self, call: Call) -> Reader | None:
@@ -99,7 +98,9 @@ class AsyncLoop[T](AsyncIterator[T]):
         self._generate = generate
         self._loop = Loop(current_reader())
         self._loop.iterator = weakref.ref(self)
-        _looping.set(weakref.ref(self._loop.starter))
+        # On a free-threaded build, new threads would inherit the mark of a thread.
+        if isinstance(self._loop.starter, asyncio.Task):
+            _looping.set(weakref.ref(self._loop.starter))
         self.restart()
 
     def __aiter__(self) -> AsyncIterator[T]:
@@ -138,14 +139,13 @@ def current_reader() -> Reader:
 
 def has_ended(reader: Reader) -> bool:
     """Return whether a task or thread has ended."""
-    if isinstance(reader, threading.Thread):
-        return reader not in threading.enumerate()
-    return reader.done()
+    # Not `isinstance(reader, Thread)`: gevent may have replaced that class since the thread began.
+    return (
+        reader.done() if isinstance(reader, asyncio.Task) else reader not in threading.enumerate()
+    )
 
 
-def may_have_failed(reader: Reader) -> bool:
-    """Return whether an exception has ended a task, or a thread has ended, which does not tell."""
-    if isinstance(reader, threading.Thread):
-        return has_ended(reader)
-    # `exception()` would keep asyncio from logging an error that the program never retrieves.
-    return reader.done() and (reader.cancelled() or bool(reader.get_stack(limit=1)))
+def runs_beside(reader: Reader | None) -> bool:
+    """Return whether the caller is another task or thread than this one, which still runs."""
+    callers = current_reader(), threading.current_thread()
+    return reader is not None and reader not in callers and not has_ended(reader)

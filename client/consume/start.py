@@ -28,19 +28,19 @@ def choose_start(facts: Facts) -> OffsetAndMetadata | int | None:
 
     The first row that applies decides. Programs rely on each of them, so the table is frozen:
 
-    | row       | if                                                  | the consumer starts at     |
-    |-----------|-----------------------------------------------------|----------------------------|
-    | committed | the group has committed an offset                   | that offset                |
-    | worker    | a worker gets back a partition that has no commit   | its previous start         |
-    | beginning | `seek_to_beginning()` came before the first read    | the oldest record          |
-    | end       | `seek_to_end()` came before the first read          | the end at that call       |
-    | time      | `seek_to_time()` came before the first read         | that time                  |
-    | added     | without a group, the partition was added to a topic | the oldest record          |
-    | new       | with `"latest"`, the partition or its topic is new  | the oldest record          |
-    | hidden    | with `"latest"`, the topic may have been hidden     | when it was last absent    |
-    | first     | with `"latest"`, it is in the first assignment      | the end at `start`         |
-    | recreated | with `"latest"`, the topic was created again        | the oldest record          |
-    | default   | none of these                                       | `auto_offset_reset`        |
+    | row       | if | the consumer starts at |
+    |-----------|---|---|
+    | committed | the group has committed an offset | that offset |
+    | worker    | a `Worker` regains a partition that has no commit yet | its earlier start offset |
+    | beginning | you call `seek_to_beginning()` before the first read | the oldest record |
+    | end       | you call `seek_to_end()` before the first read | the end as of that call |
+    | time      | you call `seek_to_time()` before the first read | the time that you pass |
+    | added     | a consumer without a group finds an added partition | the oldest record |
+    | new       | with `"latest"`, the partition or its topic is new | the oldest record |
+    | hidden    | with `"latest"`, a topic appears that may be old | the last time it was unlisted |
+    | first     | with `"latest"`, the partition is in the first assignment | the end at `start` |
+    | recreated | with `"latest"`, the topic was created again | the oldest record |
+    | default   | none of these applies | `auto_offset_reset` |
     """
     is_latest = facts.reset_to == LATEST
     is_new = is_latest and facts.new_since is not None

@@ -1,8 +1,8 @@
-"""Delayed jobs, which wait in topics of their own.
+"""Delayed records, which wait in topics of their own.
 
-steps     where a delayed job waits, and for how long
+steps     where a delayed record waits, and for how long
 topic     creates these topics
-deleting  deletes them with the topics that their jobs wait for
+deleting  deletes them with the topics that their records wait for
 
-Workers move the jobs that are due: see work/forwarder.
+Workers move the records that are due: see worker/forwarder.
 """

@@ -1,24 +1,24 @@
-"""The rules of delayed jobs: where a job waits, for how long, and where it goes next. PURE.
+"""The rules of delayed records: where a record waits, for how long, and where it goes next. PURE.
 
-    send_later ──> step 19 ──> step 17 ──> ... ──> step 0 ──> the job's topic
+    send_later ──> step 19 ──> step 17 ──> ... ──> step 0 ──> the record's topic
                    36 h        9 h                 0.25 s
 
-The jobs of a topic wait in its delay topic. Partition `n` is a step that holds each job for
-SHORTEST_STEP_MS * 2**n. So jobs leave a step in the order in which they came, and only the first
-one of each step has to be watched. A job enters the longest step that ends by its due time. This is
-computed again at each move, so lateness does not add up.
+The records of a topic wait in its delay topic. Partition `n` is a step that holds each record for
+SHORTEST_STEP_MS * 2**n. So records leave a step in the order in which they came, and only the first
+one of each step has to be watched. A record enters the longest step that ends by its due time. This
+is computed again at each move, so lateness does not add up.
 
-A waiting job has its own key, value and headers, and then one more header, its ticket:
+A waiting record has its own key, value and headers, and then one more header, its ticket:
 
     minikafka-delay: due=1798236000000 leave=1798235998000 partition=3
 
 Times are in ms since 1970, by the clocks of producers and workers. The timestamps of records are
-not used, because brokers may change them. Invariant: a job goes to its topic only if `due` has
-passed. Leaving a step too soon is harmless, since the job then enters another one.
+not used, because brokers may change them. Invariant: a record goes to its topic only if `due` has
+passed. Leaving a step too soon is harmless, since the record then enters another one.
 
-If all clocks agree, a job never needs a longer step than its last one. If they differ or jump, it
-gets at most the next longer step, and only after it has waited. So workers do not pass it back and
-forth, and a clock that was behind makes it late by no more than about the time that this lasted.
+If all clocks agree, a record never needs a longer step than its last one. If they differ or jump,
+it gets at most the next longer step, and only after it has waited. So workers do not pass it back
+and forth, and a clock that was behind makes it late by at most about the time that this lasted.
 """
 
 import hashlib
@@ -44,7 +44,7 @@ CHANNEL: Final = PARKED + 1
 PARTITION_COUNT: Final = CHANNEL + 1
 MAX_DELAY_DAYS: Final = 366
 MAX_SKEW_MS: Final = 1000
-"""How long a ticket from a clock that is ahead may hold up the jobs behind it."""
+"""How long a ticket from a clock that is ahead may hold up the records behind it."""
 MAX_TOPIC_LENGTH: Final = 249
 
 _TICKET: Final = re.compile(rb"due=(\d{1,15}) leave=(\d{1,15}) partition=(\d{1,9})")
@@ -84,31 +84,37 @@ def due_time_ms(delay_s: object, at: object, now_s: float) -> int:
         raise TypeError(f"delay_s must be seconds or a timedelta, not {delay_s!r}")
     if not delay_s <= MAX_DELAY_DAYS * 24 * 3600:  # also NaN
         given = f"delay_s={delay_s}" if at is None else f"at={at}"
-        raise ValueError(f"a job must be due within {MAX_DELAY_DAYS} days, but this has {given}")
+        raise ValueError(
+            f"a delayed record must be due within {MAX_DELAY_DAYS} days, but this has {given}"
+        )
     return math.ceil((now_s + delay_s) * 1000) if delay_s > 0 else int(now_s * 1000)
 
 
 def enter_step(
-    job: DelayedRecord, now_ms: int, longest: int = STEP_COUNT - 1
+    delayed: DelayedRecord, now_ms: int, longest: int = STEP_COUNT - 1
 ) -> tuple[int, Sequence[RecordHeader]]:
-    """Return the step for a job that is not due, and the job's headers with a ticket for it."""
-    shortest_steps = max((job.due_ms - now_ms) // SHORTEST_STEP_MS, 1)
+    """Return the step for a record that is not due, and its headers with a ticket for that step."""
+    shortest_steps = max((delayed.due_ms - now_ms) // SHORTEST_STEP_MS, 1)
     step = min(shortest_steps.bit_length() - 1, longest)
-    leave_ms = min(now_ms + (SHORTEST_STEP_MS << step), job.due_ms)
-    ticket = b"due=%d leave=%d partition=%d" % (job.due_ms, leave_ms, job.partition)
-    return step, (*job.headers, (HEADER, ticket))
+    leave_ms = min(now_ms + (SHORTEST_STEP_MS << step), delayed.due_ms)
+    ticket = b"due=%d leave=%d partition=%d" % (delayed.due_ms, leave_ms, delayed.partition)
+    return step, (*delayed.headers, (HEADER, ticket))
 
 
-def next_record(job: DelayedRecord, now_ms: int, longest: int = STEP_COUNT - 1) -> ProducerRecord:
-    """Return the record that moves a job on: to its topic if it is due, or else into a step."""
-    if job.due_ms <= now_ms:
-        return ProducerRecord(job.topic, job.value, job.key, job.headers, job.partition)
-    step, headers = enter_step(job, now_ms, longest)
-    return ProducerRecord(delay_topic_of(job.topic), job.value, job.key, headers, step)
+def next_record(
+    delayed: DelayedRecord, now_ms: int, longest: int = STEP_COUNT - 1
+) -> ProducerRecord:
+    """Return what moves a delayed record on: to its topic if it is due, or else into a step."""
+    if delayed.due_ms <= now_ms:
+        return ProducerRecord(
+            delayed.topic, delayed.value, delayed.key, delayed.headers, delayed.partition
+        )
+    step, headers = enter_step(delayed, now_ms, longest)
+    return ProducerRecord(delay_topic_of(delayed.topic), delayed.value, delayed.key, headers, step)
 
 
-def job_of(record: ConsumerRecord, topic: str) -> DelayedRecord | None:
-    """Return the job in a record of the delay topic of `topic`; None if it has no valid ticket."""
+def delayed_record_of(record: ConsumerRecord, topic: str) -> DelayedRecord | None:
+    """Parse a record of the delay topic of `topic`; return None if it has no valid ticket."""
     ticket = _ticket_of(record)
     if ticket is None:
         return None
@@ -120,7 +126,7 @@ def wait_ms(record: ConsumerRecord, now_ms: int) -> int:
     """Return how much longer a record stays in its step; 0 if it leaves now.
 
     A record leaves at once if it has no ticket, or if its ticket would keep it longer than the step
-    lasts: it would hold up all jobs behind it.
+    lasts: it would hold up all records behind it.
     """
     ticket = _ticket_of(record)
     left_ms = 0 if ticket is None else ticket[1] - now_ms

@@ -1,8 +1,8 @@
-"""Creates and repairs the topics in which delayed jobs wait (see steps).
+"""Creates and repairs the topics in which delayed records wait (see steps).
 
-A producer creates a delay topic for its first delayed job (see administration/side_topics). Another
-client may also make a broker create one. That one has too few partitions, and its retention would
-delete waiting jobs. So producers and workers repair each delay topic before they use it.
+A producer creates a delay topic for its first delayed record (see administration/side_topics).
+Another client may also make a broker create one. That one has too few partitions, and its retention
+would delete waiting records. So producers and workers repair each delay topic before they use it.
 """
 
 import asyncio
@@ -35,36 +35,40 @@ from .steps import PARKED, PARTITION_COUNT, DelayedRecord, delay_topic_of
 SEGMENT_BYTES: Final = 16 << 20
 """Small, because deleted records free the disk only in whole segments."""
 MIN_RETENTION_MS: Final = 2 * 24 * 3600 * 1000
-"""For a cluster that limits retention: a job stays in one step for up to 36 hours."""
-MAX_JOB_BYTES: Final = MAX_DECOMPRESSED_BYTES - 1024
-"""A worker could not read a larger job with its ticket, nor the jobs behind it."""
+"""For a cluster that limits retention: a record stays in one step for up to 36 hours."""
+MAX_RECORD_BYTES: Final = MAX_DECOMPRESSED_BYTES - 1024
+"""A worker could not read a larger record with its ticket, nor the records behind it."""
 
 
 @dataclass(slots=True)
 class DelayTopic:
-    """A delay topic that is ready for jobs; `max_job_bytes` is the limit of the jobs' topic."""
+    """A delay topic that is ready; `max_record_bytes` is the limit of its records' own topic."""
 
     name: str
     id: bytes
-    max_job_bytes: int
+    max_record_bytes: int
     is_outdated: bool = False
 
-    def check_size(self, job: DelayedRecord, compression: int) -> None:
-        """Raise MESSAGE_TOO_LARGE for a job that could not reach its topic when it is due."""
-        size_bytes = HEADER_BYTES + record_bytes(job.key, job.value, job.headers)
-        if size_bytes > MAX_JOB_BYTES:
-            message = f"a delayed job may have {MAX_JOB_BYTES} bytes, but this has {size_bytes}"
+    def check_size(self, delayed: DelayedRecord, compression: int) -> None:
+        """Raise MESSAGE_TOO_LARGE for a record that could not reach its topic when it is due."""
+        size_bytes = HEADER_BYTES + record_bytes(delayed.key, delayed.value, delayed.headers)
+        if size_bytes > MAX_RECORD_BYTES:
+            message = (
+                f"a delayed record may have {MAX_RECORD_BYTES} bytes, but this has {size_bytes}"
+            )
             raise KafkaError.of(ErrorCode.MESSAGE_TOO_LARGE, message)
-        if size_bytes <= self.max_job_bytes:
+        if size_bytes <= self.max_record_bytes:
             return
         size_bytes = len(
-            build_batch([Record(0, 0, job.key, job.value, (*job.headers,))], compression)
+            build_batch(
+                [Record(0, 0, delayed.key, delayed.value, (*delayed.headers,))], compression
+            )
         )
-        if size_bytes > self.max_job_bytes:
-            self.is_outdated = True  # The next job may find a higher limit.
+        if size_bytes > self.max_record_bytes:
+            self.is_outdated = True  # The next record may find a higher limit.
             message = (
-                f"a record of {size_bytes} bytes exceeds {MAX_BYTES}={self.max_job_bytes} "
-                f"of topic {job.topic}: raise that config, also of {self.name}, or send "
+                f"a record of {size_bytes} bytes exceeds {MAX_BYTES}={self.max_record_bytes} "
+                f"of topic {delayed.topic}: raise that config, also of {self.name}, or send "
                 "smaller records"
             )
             raise KafkaError.of(ErrorCode.MESSAGE_TOO_LARGE, message)
@@ -78,12 +82,12 @@ class DelayTopics:
         self._network = network
         self._side_topics = side_topics
         self.targets: dict[str, str] = {}
-        """The topic that the jobs of each prepared delay topic will reach, by the latter's name."""
+        """By the name of each prepared delay topic, the topic that its records will reach."""
         self._ready: dict[str, DelayTopic] = {}
         self._locks = defaultdict[str, asyncio.Lock](asyncio.Lock)
 
     async def prepare(self, topic: str, timeout_ms: int) -> DelayTopic:
-        """Return the delay topic of `topic`, ready for jobs; raises the errors of the cluster."""
+        """Return the delay topic of `topic`, ready for use; raises the errors of the cluster."""
         if (ready := self.find(topic)) is not None:
             return ready
         name = delay_topic_of(topic)
@@ -91,7 +95,7 @@ class DelayTopics:
             async with asyncio.timeout(timeout_ms / 1000), self._locks[topic]:
                 ready = self.find(topic) or await self._prepare(topic, timeout_ms)
         except KafkaError as error:
-            error.add_note(f"the delayed jobs of {topic!r} need the topic {name!r}")
+            error.add_note(f"the delayed records of {topic!r} need the topic {name!r}")
             raise
         except TimeoutError:
             raise KafkaTimeout(f"topic {name!r} was not ready within {timeout_ms} ms") from None
@@ -129,7 +133,7 @@ class DelayTopics:
 
 
 async def repair(network: Network, name: str, timeout_ms: int) -> bytes:
-    """Give a delay topic unlimited retention and the partitions for jobs; return its id."""
+    """Give a delay topic unlimited retention and the partitions of its steps; return its id."""
 
     async def attempt(left_ms: int) -> bytes:
         found = (await look_up(network, [name], left_ms))[name]
@@ -144,7 +148,7 @@ async def repair(network: Network, name: str, timeout_ms: int) -> bytes:
             values = " ".join(f"{key}={value}" for key, value in KEEP_ALL.items())
             text = (
                 f"topic {name!r} needs {PARTITION_COUNT} partitions and the configs {values}, but "
-                "this client may not change it: change it yourself, or delete it if it has no jobs"
+                "this client may not change it: change it yourself, or delete it if it is empty"
             )
             raise KafkaError.of(error.code, text) from error
         return found.topic_id

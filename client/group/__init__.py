@@ -7,6 +7,7 @@ consumer_member    adds what a consumer group needs: one owner for each partitio
 driver             runs a member: sends its requests and keeps its timer
 coordinator        finds the group's coordinator, and sends requests to it
 offsets            fetches committed offsets, and converts those to commit
+outcome            whether a transaction that has got a member's offsets has failed
 
 `consume/commits.py` commits them, also automatically.
 """

@@ -106,7 +106,7 @@ class State(Enum):
 
 _ENDED = frozenset({State.FAILED, State.LEFT})
 
-Response = JoinGroupResponse | SyncGroupResponse | HeartbeatResponse | LeaveGroupResponse
+type Response = JoinGroupResponse | SyncGroupResponse | HeartbeatResponse | LeaveGroupResponse
 """A response to a SendRequest."""
 
 

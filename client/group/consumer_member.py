@@ -40,7 +40,7 @@ class ConsumerMember(HeartbeatMember):
     }
     UNSUPPORTED: ClassVar = (
         'the cluster does not support the group protocol "consumer" (KIP-848), which needs '
-        'minikafka 0.3 or Kafka 4.0 on all brokers: use the group protocol "classic"'
+        'Kafka 4.0 on all brokers: use the group protocol "classic"'
     )
 
     def __init__(self, settings: MemberSettings, uuid: bytes, assignor: str | None = None) -> None:

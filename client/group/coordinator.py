@@ -9,7 +9,7 @@ It is not for joining a group: `driver` calls `find`, and sends the request itse
 
 import inspect
 from collections.abc import Callable, Iterable
-from typing import Final, TypeVar
+from typing import Final
 
 from ...protocol.api import api_name
 from ...protocol.api.find_coordinator import (
@@ -25,8 +25,6 @@ from ..errors import KafkaTimeout, is_cut_short, named, reason_of
 from ..network.metadata import error_code_of
 from ..network.network import ANY_NODE, CONNECT_MS, UNKNOWN_TOPIC_GRACE_MS, Network
 from ..network.reactions import FIND_COORDINATOR, Reaction, Reactions
-
-T = TypeVar("T")
 
 _FIRST_VERSION_WITH_KEY_LIST: Final = 4
 _KINDS: Final = {GROUP: "group", TRANSACTION: "transactional id", SHARE_GROUP: "share partition"}
@@ -85,7 +83,7 @@ class Coordinator:
                 await self._pause(deadline_ms)
         return node_id
 
-    async def request(
+    async def request[T](
         self,
         request: object,
         response_class: type[T],
@@ -134,7 +132,7 @@ class Coordinator:
                 ) from error
             await self._pause(deadline_ms, backoff_ms)
 
-    async def _send(
+    async def _send[T](
         self, request: object, response_class: type[T], timeout_ms: int, max_version: int | None
     ) -> T:
         """Send the request to the coordinator once."""

@@ -38,14 +38,14 @@ if TYPE_CHECKING:  # No client needs both modules.
     from ...protocol.api.consumer_group_heartbeat import ConsumerGroupHeartbeatResponse
     from ...protocol.api.share_group_heartbeat import ShareGroupHeartbeatResponse
 
-    Response = ConsumerGroupHeartbeatResponse | ShareGroupHeartbeatResponse
+    type Response = ConsumerGroupHeartbeatResponse | ShareGroupHeartbeatResponse
 
 JOIN_EPOCH: Final = 0
 LEAVE_EPOCH: Final = -1
 
-PartitionId = tuple[bytes, int]
+type PartitionId = tuple[bytes, int]
 """A topic id and a partition index. A topic that is created again has another id."""
-Assignment = dict[PartitionId, TopicPartition]
+type Assignment = dict[PartitionId, TopicPartition]
 
 
 class HeartbeatMember(Member):
@@ -129,9 +129,7 @@ class HeartbeatMember(Member):
         self._has_lost &= bool(self.owned)
         return self._reconcile()
 
-    def responded(
-        self, number: int, response: "Response | KafkaError", now_ms: int
-    ) -> list[Effect]:
+    def responded(self, number: int, response: Response | KafkaError, now_ms: int) -> list[Effect]:
         """Process the response to a heartbeat, or the error; ignore outdated responses."""
         if number != self._in_flight:
             return []

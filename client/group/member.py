@@ -28,7 +28,7 @@ from ...protocol.topic_partition import TopicPartition
 from ..network.metadata import TopicInfo
 from ..network.reactions import Reactions
 
-Partitions = tuple[TopicPartition, ...]
+type Partitions = tuple[TopicPartition, ...]
 
 BLOCKED_LOOP: Final = (
     "the event loop was blocked for %.0f s, by a blocking call in async code, by code that holds "
@@ -86,7 +86,7 @@ class Warn:
     message: str
 
 
-Effect = SendRequest | FindPartitionCounts | RefreshMetadata | Notify | Warn
+type Effect = SendRequest | FindPartitionCounts | RefreshMetadata | Notify | Warn
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,6 +138,8 @@ class Member(ABC):
         """The error that keeps the member out of the group."""
         self.problem: KafkaError | None = None
         """The last error while joining, if the member retries."""
+        self.poll_timeout_count = 0
+        """How often the member has left its group after max_poll_interval_ms."""
         self._group_id = settings.group_id or ""
         self._topics: tuple[str, ...] = ()
         self._has_lost = False
@@ -225,6 +227,7 @@ class Member(ABC):
     def _wait_for_poll(self) -> Warn:
         """Stay out of the group after a poll timeout; return the warning about that."""
         self._waits_for_poll = True
+        self.poll_timeout_count += 1
         return Warn(
             f"group {self._group_id!r}: no poll for {self.settings.max_poll_interval_ms} ms, so "
             f"this member leaves the group until the next poll; raise max_poll_interval_ms, or "

@@ -108,6 +108,8 @@ class _OpenClients:
     def __init__(self) -> None:
         self.lifetimes: dict[Lifetime, None] = {}
         self.process_id = os.getpid()
+        self.ending = asyncio.Lock()
+        """SIGTERM may come during the exit, and must wait for the clients that are closing."""
         self.guard = self._guard()
 
     async def _guard(self) -> AsyncGenerator[None]:
@@ -124,7 +126,8 @@ _open: Final[dict[asyncio.AbstractEventLoop, _OpenClients]] = {}
 async def end_open_clients(used_s: float = 0.0) -> None:
     """Close all clients of the running loop, within END_S less the time that is used up."""
     if (clients := _open.get(asyncio.get_running_loop())) is not None:
-        await asyncio.gather(*(each.end(used_s) for each in clients.lifetimes))
+        async with clients.ending:
+            await asyncio.gather(*(each.end(used_s) for each in clients.lifetimes))
 
 
 def _abandon(loops: list[asyncio.AbstractEventLoop]) -> None:

@@ -4,6 +4,8 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from .tasks import shielded
+
 
 class SharedStart:
     """Runs `start` once for all tasks that wait for it; each of them gets its error.
@@ -26,7 +28,7 @@ class SharedStart:
         task = self._task
         self._waiting_count += 1
         try:
-            await asyncio.shield(task)
+            await shielded(task)
         finally:
             self._waiting_count -= 1
             if not self._waiting_count:

@@ -17,8 +17,8 @@ RESTART_S: Final = 0.05
 MAX_RESTART_S: Final = 2.0
 """The pause doubles up to this, for a program that cancels tasks in a loop with a sleep."""
 
-TaskFunction = Callable[[], Coroutine[Any, Any, None]]
-OnEnd = Callable[["asyncio.Task[None]"], object]
+type TaskFunction = Callable[[], Coroutine[Any, Any, None]]
+type OnEnd = Callable[[asyncio.Task[None]], object]
 
 
 class BackgroundTask:
@@ -94,3 +94,14 @@ async def all_of(works: Iterable[Coroutine[None, None, None]]) -> None:
     for error in await asyncio.gather(*works, return_exceptions=True):
         if error is not None:
             raise error
+
+
+async def shielded[Result](task: asyncio.Task[Result]) -> Result:
+    """Like `asyncio.shield`, but log nothing if the task fails after the caller was cancelled.
+
+    Python does so from 3.14 on, even if another caller handles the error.
+    """
+    if not task.done():
+        task.add_done_callback(lambda _: task.cancelled() or task.exception())
+        await asyncio.wait((task,))
+    return task.result()

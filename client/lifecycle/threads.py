@@ -2,9 +2,12 @@
 
 All greenlets share one thread of the operating system, and one runs until it waits. uvloop would
 wait in C and stop them all, so GreenLoop waits in gevent's selector. asyncio keeps its running loop
-for each thread of the operating system: this loop hides itself while it waits. Otherwise all other
-greenlets would seem to run in it, and could use neither `asyncio.run` nor Django's ORM.
+and task for each thread of the operating system: this loop hides itself while it waits. Otherwise
+all other greenlets would seem to run in it, and could use neither `asyncio.run` nor Django's ORM.
+While it runs, it hides their loop and task, because asyncio starts no task inside another.
 """
+
+# pyright: reportPrivateUsage=false
 
 import _thread
 import asyncio
@@ -13,7 +16,7 @@ import os
 import selectors
 import socket
 import threading
-from asyncio import _get_running_loop, _set_running_loop  # pyright: ignore[reportPrivateUsage]
+from asyncio import _enter_task, _get_running_loop, _leave_task, _set_running_loop
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
@@ -23,12 +26,20 @@ from ...hosting.system.sockets import SelectorLoop, new_loop
 from ...hosting.system.threads import are_threads_green, has_gevent_threads
 
 
+def new_thread(function: Callable[[], object], name: str) -> threading.Thread:
+    """Create a daemon thread without the caller's context variables, such as a request's tenant.
+
+    A free-threaded build would pass them on.
+    """
+    return threading.Thread(target=function, name=name, daemon=True, context=contextvars.Context())
+
+
 def start_thread(function: Callable[[], object], name: str) -> None:
     """Start a daemon thread. A greenlet starts without a wait, in which others would run."""
     if are_threads_green():
         _thread.start_new_thread(function, ())
     else:
-        threading.Thread(target=function, name=name, daemon=True).start()
+        new_thread(function, name).start()
 
 
 async def in_thread[Result](function: Callable[[], Result]) -> Result:
@@ -65,12 +76,12 @@ class GreenLoop(PlainLoop):
         selector.select = self._select_hidden
         self._process_id = os.getpid()
         self._other_loop: asyncio.AbstractEventLoop | None = None
+        self._other_task: asyncio.Task[Any] | None = None
         super().__init__(selector)
 
     def run_forever(self) -> None:
         """Run; pass on what a signal handler raises here, as gevent does for any greenlet."""
-        self._other_loop = _get_running_loop()
-        _set_running_loop(None)
+        self._hide_others()
         try:
             super().run_forever()
         except (KeyboardInterrupt, SystemExit) as error:
@@ -78,10 +89,10 @@ class GreenLoop(PlainLoop):
                 raise
             start_thread(partial(_raise, error), "minikafka signal")
         finally:
-            _set_running_loop(self._other_loop)
+            self._show_others()
 
     def _select_hidden(self, timeout: float | None = None) -> Any:
-        _set_running_loop(self._other_loop)
+        self._show_others()
         try:
             ready = self._select(timeout)
             if os.getpid() != self._process_id:
@@ -89,8 +100,20 @@ class GreenLoop(PlainLoop):
                 threading.Event().wait()
             return ready
         finally:
-            self._other_loop = _get_running_loop()
+            self._hide_others()
             _set_running_loop(self)
+
+    def _hide_others(self) -> None:
+        loop = self._other_loop = _get_running_loop()
+        task = self._other_task = asyncio.current_task(loop) if loop else None
+        if loop and task:
+            _leave_task(loop, task)
+        _set_running_loop(None)
+
+    def _show_others(self) -> None:
+        _set_running_loop(self._other_loop)
+        if self._other_loop and self._other_task:
+            _enter_task(self._other_loop, self._other_task)
 
 
 def new_main_loop() -> asyncio.AbstractEventLoop:

@@ -274,6 +274,10 @@ class Metadata:
         known = self.topics.get(topic)
         return ZERO_UUID if known is None else known.id
 
+    def is_missing(self, topic: str) -> bool:
+        """Return whether the last response about a topic has said that it does not exist."""
+        return self.errors.get(topic) is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
     def have_ids(self, topics: Iterable[str]) -> bool:
         """Return whether requests can name all these topics by id."""
         return all(self.topic_id(topic) != ZERO_UUID for topic in topics)

@@ -236,7 +236,7 @@ OFFSET_COMMIT: Final = Reactions(
 OFFSET_FETCH: Final = Reactions(
     {
         Reaction.RETRY: [ErrorCode.STALE_MEMBER_EPOCH, ErrorCode.UNKNOWN_MEMBER_ID],
-        Reaction.RAISE: [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
+        Reaction.RAISE: [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID],
     }
 )
 """The next heartbeat corrects the member epoch that the request carries (KIP-848)."""

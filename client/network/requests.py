@@ -52,7 +52,7 @@ CONSUMER_REPLICA_ID: Final = -1
 PRESENT_EPOCH: Final = -2
 """Stands for the epoch of the present leader; it is never sent."""
 
-SendChange = Callable[[Connection, int], Awaitable[list[Outcome]]]
+type SendChange = Callable[[Connection, int], Awaitable[list[Outcome]]]
 """Sends a change over a connection, and waits for its outcomes; the int is the timeout in ms."""
 
 type PartitionResults[T] = dict[TopicPartition, T | KafkaError]

@@ -21,7 +21,7 @@ from .config_file import BOOTSTRAP_VARIABLE, VARIABLE, read_settings, servers_in
 from .security import connector_of
 from .security_options import security_options_of
 
-Servers = str | list[str]
+type Servers = str | list[str]
 
 CLIENT_SERVERS: Final = "localhost:9092"
 """The address of a client if nothing names another, as in Kafka's other clients."""

@@ -32,7 +32,7 @@ from .security_options import (
 )
 from .signatures import signature_of
 
-Reader = Callable[[Any], Any]
+type Reader = Callable[[Any], Any]
 """Converts the value of an option with a Java name; raises ValueError."""
 
 DEFAULT_PORT: Final = 9092
@@ -372,6 +372,7 @@ OPTIONS: Final[dict[str, tuple[str, Reader]]] = {
     "key.deserializer": ("key_deserializer", _deserializer),
     "value.deserializer": ("value_deserializer", _deserializer),
     "allow.auto.create.topics": ("allow_auto_create_topics", _boolean),
+    "configure.group": ("configure_group", _boolean),  # Only minikafka has this one.
 }
 """The option and the reader of its value, by the name in Java or librdkafka."""
 FIXED_VALUES: Final[dict[str, str]] = {

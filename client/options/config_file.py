@@ -32,9 +32,8 @@ _WITHOUT_ESCAPES: Final = (
 def read_client_config(path: str | os.PathLike[str] | None = None) -> dict[str, str]:
     """Return the address and the settings for TLS and SASL in a file, for `from_config`.
 
-    The file is that of the commands' option --client-config; without a path, the one that the
-    variable MINIKAFKA_CLIENT_CONFIG names. Placeholders such as ${env:NAME} are replaced (KIP-421).
-    Raises ValueError if the file cannot be read.
+    The file has the same format as for the commands' option --client-config. The default path is in
+    the variable MINIKAFKA_CLIENT_CONFIG. Placeholders such as ${env:NAME} are replaced (KIP-421).
     """
     if path is None and not (path := os.environ.get(VARIABLE)):
         raise ValueError(f"there is no client config: pass its path, or set {VARIABLE}")

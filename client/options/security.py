@@ -53,7 +53,7 @@ def connector_of(options: Mapping[str, Any]) -> Connector:
     return Connector(_context(given) if protocol.endswith("SSL") else None, login)
 
 
-def _login(options: Mapping[str, Any]) -> "Login":
+def _login(options: Mapping[str, Any]) -> Login:
     from ...transport.login import MECHANISMS, Login
     from ..lifecycle.threads import in_thread
 
@@ -81,7 +81,7 @@ def _login(options: Mapping[str, Any]) -> "Login":
     return Login(mechanism, user, password, in_thread=in_thread)
 
 
-def _context(options: Mapping[str, Any]) -> "SSLContext":
+def _context(options: Mapping[str, Any]) -> SSLContext:
     import ssl
 
     from ...transport.tls import version_range
@@ -115,7 +115,7 @@ def _context(options: Mapping[str, Any]) -> "SSLContext":
     return context
 
 
-def _load_authorities(context: "SSLContext", options: Mapping[str, Any]) -> None:
+def _load_authorities(context: SSLContext, options: Mapping[str, Any]) -> None:
     """Trust the given authorities; without any, those of the operating system."""
     from ...hosting.text_files.pem import blocks
 
@@ -130,7 +130,7 @@ def _load_authorities(context: "SSLContext", options: Mapping[str, Any]) -> None
             raise ValueError(f"a certificate in {found[1]} is damaged") from error
 
 
-def _load_identity(context: "SSLContext", options: Mapping[str, Any]) -> None:
+def _load_identity(context: SSLContext, options: Mapping[str, Any]) -> None:
     """Load the client certificate, if there is one; its key may be in the same file."""
     from ...hosting.text_files.pem import blocks, load_identity
 

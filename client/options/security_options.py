@@ -23,21 +23,21 @@ class SecurityOptions(TypedDict, total=False):
     """The options of all clients for TLS and SASL, named as in kafka-python."""
 
     security_protocol: SecurityProtocol | None
-    """One of PLAINTEXT (default), SSL, SASL_PLAINTEXT and SASL_SSL; the other options need it."""
+    """PLAINTEXT (the default), SSL, SASL_PLAINTEXT or SASL_SSL."""
     ssl_context: "SSLContext | None"
     """An `ssl.SSLContext`, in place of all other `ssl_` options."""
     ssl_cafile: File | None
-    """The authorities to trust; by default those of the operating system."""
+    """A file with the certificate authorities to trust; by default the operating system's."""
     ssl_cadata: str | None
-    """The same as text."""
+    """The content of `ssl_cafile`, as text."""
     ssl_certfile: File | None
-    """The client certificate with its chain, and perhaps its key."""
+    """A file with the client's certificate and its chain. It may also contain the key."""
     ssl_certdata: str | None
-    """The same as text."""
+    """The content of `ssl_certfile`, as text."""
     ssl_keyfile: File | None
-    """The key, if it is in another file."""
+    """A file with the client's private key."""
     ssl_keydata: str | None
-    """The same as text."""
+    """The content of `ssl_keyfile`, as text."""
     ssl_password: str | bytes | None
     """The password of an encrypted key."""
     ssl_crlfile: File | None
@@ -45,23 +45,23 @@ class SecurityOptions(TypedDict, total=False):
     ssl_ciphers: str | None
     """The ciphers for TLS 1.2, with OpenSSL's names."""
     ssl_enabled_protocols: str | None
-    """The versions of TLS: "TLSv1.2", "TLSv1.3", or by default both, separated by a comma."""
+    """"TLSv1.2", "TLSv1.3", or "TLSv1.2,TLSv1.3", which is the default."""
     ssl_check_hostname: bool
     """False accepts a certificate for another host."""
     ssl_check_certificate: bool
-    """False accepts any server, which then gets the password."""
+    """False accepts any certificate, so an impostor can get your password."""
     sasl_mechanism: SaslMechanism | None
     """One of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER."""
     sasl_plain_username: str | None
-    """The user for PLAIN and SCRAM. `from_config` also reads it from `sasl.jaas.config`."""
+    """The user for PLAIN and SCRAM. `from_config` also accepts `sasl.jaas.config`."""
     sasl_plain_password: str | None
-    """Its password, likewise."""
+    """That user's password."""
     sasl_oauth_token_provider: Any
     """For OAUTHBEARER, a function that returns the token.
 
-    It is called for each authentication, so it should keep its token until shortly before that
-    expires. It may be async; otherwise it runs in a thread. An object with the methods `token` and
-    `extensions`, as for kafka-python and aiokafka, works too.
+    The client calls it for each authentication, so it should cache the token. An async function is
+    awaited, and a plain one runs in a thread. An object with the methods `token` and `extensions`,
+    as for kafka-python and aiokafka, works too.
     """
     connector: "Connector | None"
     """The attribute `connector` of another asyncio client, in place of all options above."""

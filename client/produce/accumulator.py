@@ -46,7 +46,7 @@ response. These requests may still arrive, so the refused batch fails too (`may_
 So no record is written twice, unless it was reported as failed and the user sent it again. Other
 partitions keep their epochs, and do not wait.
 
-In three cases, both steps concern all partitions, and `needs_producer_id` or `has_gap` is true:
+In three cases, both steps concern all partitions, and `is_id_spent` is true:
 
 - After the last epoch, the sender gets a new producer id.
 - With `is_gapless`, the sender stops at step 2. So the records that a partition got are the first
@@ -75,8 +75,10 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from itertools import accumulate
+from itertools import accumulate, pairwise
+from struct import pack
 from typing import Any, Final
+from weakref import WeakSet, ref
 
 from ...protocol.batch import MAX_SEQUENCE, BatchHeader, read_header, write_header
 from ...protocol.errors import KafkaError
@@ -94,6 +96,7 @@ HEADER_OVERHEAD_BYTES: Final = 10
 NO_SEQUENCE: Final = -1
 NO_OFFSET: Final = -1
 NEVER_MS: Final = 2**63
+_INT64: Final = "l" if array("l").itemsize == 8 else "q"  # Appending is faster with "l".
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,48 +135,19 @@ IN_FLIGHT: Final = BatchState.IN_FLIGHT
 class ProducerBatch:
     """Records of one partition that are sent together."""
 
-    __slots__ = (
-        "attempts",
-        "base_sequence",
-        "builder",
-        "created_ms",
-        "deadline_ms",
-        "delivery",
-        "encoded",
-        "is_in_doubt",
-        "is_part_in_doubt",
-        "is_too_large",
-        "last_error",
-        "leader",
-        "leader_epoch",
-        "ordinal",
-        "partition",
-        "retry_at_ms",
-        "size_bytes",
-        "state",
-        "topic",
-    )
-
     def __init__(
-        self,
-        topic: str,
-        partition: int,
-        compression: int,
-        now_ms: int,
-        deadline_ms: int,
-        *,
-        is_transactional: bool = False,
+        self, topic: str, partition: int, settings: AccumulatorSettings, now_ms: int
     ) -> None:
-        """Open a batch at `now_ms` that expires at `deadline_ms`."""
+        """Open a batch at `now_ms`."""
         self.topic = topic
         self.partition = partition
         self.created_ms = now_ms
-        self.deadline_ms = deadline_ms
-        self.builder = BatchBuilder(compression, transactional=is_transactional)
+        self.deadline_ms = now_ms + settings.delivery_timeout_ms
+        self.builder = BatchBuilder(settings.compression, transactional=settings.is_transactional)
         self.delivery = BatchDelivery(topic, partition)
         self.encoded = bytearray()
         self.size_bytes = 0
-        self.state = BatchState.OPEN
+        self.state = OPEN
         self.base_sequence = NO_SEQUENCE
         self.ordinal = 0
         """Its position among the numbered batches of its partition, while it has a number."""
@@ -185,6 +159,8 @@ class ProducerBatch:
         """The leader epoch that the producer knew at that time."""
         self.last_error: KafkaError | None = None
         """The error of the last attempt."""
+        self.is_full = False
+        """Whether `extend` has filled it; the next records may have gone to another partition."""
         self.is_in_doubt = False
         """Whether the broker may have written it without acknowledging it."""
         self.is_part_in_doubt = False
@@ -229,18 +205,6 @@ class ProducerBatch:
 class _Queue:
     """The batches of one partition, oldest first."""
 
-    __slots__ = (
-        "acknowledged_count",
-        "batch_size_bytes",
-        "batches",
-        "has_gap",
-        "may_close_gap",
-        "next_sequence",
-        "numbered_count",
-        "producer_epoch",
-        "small_bytes",
-    )
-
     def __init__(self, batch_size_bytes: int, producer_epoch: int) -> None:
         self.batches: deque[ProducerBatch] = deque()
         self.batch_size_bytes = batch_size_bytes
@@ -280,7 +244,8 @@ class Accumulator:
         """The queues that have batches; idle partitions must not slow down the others."""
         self._producer_id = -1
         self._producer_epoch = -1
-        self._needs_new_id = settings.is_idempotent
+        self.is_id_spent = settings.is_idempotent
+        """Whether the current producer id and epoch cannot be used for further batches."""
 
     def append(
         self,
@@ -289,26 +254,21 @@ class Accumulator:
         timestamp: int,
         key: bytes | None,
         value: bytes | None,
-        headers: Sequence[RecordHeader],
+        headers: bytes,
+        room: int,
         now_ms: Callable[[], int],
     ) -> tuple[int, ProducerBatch | None]:
-        """Append a record; return the result and its batch.
+        """Append a checked record of at most `room` bytes; return the result and its batch.
 
-        The result is ADDED, BATCH_OPENED or BATCH_FULL; or NO_ROOM or TOO_LARGE, without a batch.
-        Small batches with the bytes of a full one also count as BATCH_FULL (KIP-794).
-        Raises TypeError for a key, value or headers of the wrong type, and OverflowError for a
-        timestamp of more than 64 bits; nothing is appended then.
+        The result is ADDED, BATCH_OPENED or BATCH_FULL; or NO_ROOM, without a batch. Small batches
+        with the bytes of a full one also count as BATCH_FULL (KIP-794). The headers are encoded.
+        After an exception, nothing is appended.
 
         This runs for every record: it calls few functions, and reads the clock only to open a
         batch.
         """
-        room = RECORD_OVERHEAD_BYTES + (len(key) if key else 0) + (len(value) if value else 0)
-        if headers:
-            room += _headers_bytes(headers)
-        settings = self.settings
-        if room > settings.max_record_bytes:
-            return TOO_LARGE, None
-        if self.buffered_bytes + room > settings.buffer_memory_bytes and not self.has_room(room):
+        limit_bytes = self.settings.buffer_memory_bytes
+        if self.buffered_bytes + room > limit_bytes and not self.has_room(room):
             return NO_ROOM, None
         result, queue = ADDED, self._filled.get((topic, partition))
         if (
@@ -346,21 +306,23 @@ class Accumulator:
         self,
         topic: str,
         partition: int,
-        records: Sequence[Sequence[Any]],
+        timestamps: Sequence[int],
+        contents: Sequence[bytes],
         now_ms: Callable[[], int],
     ) -> tuple[int, ProducerBatch, int]:
         """Append as many records as fit into one batch; return the result, the batch and how many.
 
         The records are as for `BatchBuilder.extend`. The caller has checked sizes and memory.
         """
-        room = len(records[0][1]) + PLACE_BYTES
+        room = len(contents[0]) + PLACE_BYTES
         result, batch, queue = self._batch_for(topic, partition, room, now_ms)
-        count = batch.builder.extend(records, queue.batch_size_bytes)
-        batch.delivery.timestamps.extend([record[0] for record in records[:count]])
+        count = batch.builder.extend(timestamps, contents, queue.batch_size_bytes)
+        # This takes a third of the time of `array.extend`.
+        batch.delivery.timestamps.frombytes(pack(f"{count}q", *timestamps[:count]))
         self.buffered_bytes += batch.builder.size_bytes - batch.size_bytes
         batch.size_bytes = batch.builder.size_bytes
-        if count < len(records) or batch.size_bytes >= queue.batch_size_bytes:
-            batch.state, result = WAITING, BATCH_FULL
+        if count < len(contents) or batch.size_bytes >= queue.batch_size_bytes:
+            batch.state, batch.is_full, result = WAITING, True, BATCH_FULL
         return result, batch, count
 
     def _batch_for(
@@ -385,8 +347,8 @@ class Accumulator:
 
     def close_open(self, created_before_ms: int = NEVER_MS) -> None:
         """Make the open batches that were created before this time ready; by default, all."""
-        for batch in [queue.batches[-1] for queue in self._filled_queues()]:
-            if batch.state is OPEN and batch.created_ms < created_before_ms:
+        for queue in self._filled.values():
+            if (batch := queue.batches[-1]).state is OPEN and batch.created_ms < created_before_ms:
                 batch.state = WAITING
 
     def batches(self) -> Iterable[ProducerBatch]:
@@ -407,7 +369,7 @@ class Accumulator:
         Batches that are ready now do not count: they wait for something else, such as a connection.
         """
         next_ms = NEVER_MS
-        for queue in self._filled_queues():
+        for queue in self._filled.values():
             batch = _first_not_in_flight(queue)
             if batch is not None:  # those behind it are younger
                 ready_at_ms = self._ready_at_ms(queue)
@@ -417,8 +379,7 @@ class Accumulator:
 
     def next_batch(self, partition: TopicPartition) -> ProducerBatch | None:
         """Return the next batch of the partition, whether or not it is ready."""
-        queue = self._queues.get(partition)
-        return self._next_batch(queue) if queue else None
+        return self._next_batch(self._queues[partition])
 
     def take(self, partition: TopicPartition) -> ProducerBatch:
         """Take the next batch, which must be ready, in flight; number and encode it if needed."""
@@ -438,7 +399,7 @@ class Accumulator:
             queue.numbered_count += 1
         batch.state = IN_FLIGHT
         batch.attempts += 1
-        if batch is queue.batches[-1]:  # A full one has a successor.
+        if batch is queue.batches[-1] and not batch.is_full:  # Other full ones have a successor.
             queue.small_bytes += batch.size_bytes
         return batch
 
@@ -459,8 +420,7 @@ class Accumulator:
         If the earlier one is still queued, both are sent again. Otherwise the partition needs a new
         epoch.
         """
-        batch.state = WAITING
-        batch.retry_at_ms = at_ms
+        self.retry(batch, at_ms, in_doubt=False)
         if not self.is_behind_another(batch):
             batch.drop_number()
             self._note_gap(self._queues[batch.topic, batch.partition])
@@ -512,15 +472,8 @@ class Accumulator:
         for _, timestamp, key, value, headers in iterate(batch.encoded):
             room = record_bytes(key, value, headers)
             if not parts or parts[-1].size_bytes + room > max_bytes:
-                part = ProducerBatch(
-                    batch.topic,
-                    batch.partition,
-                    self.settings.compression,
-                    batch.created_ms,
-                    batch.deadline_ms,
-                    is_transactional=self.settings.is_transactional,
-                )
-                part.state = WAITING
+                part = ProducerBatch(batch.topic, batch.partition, self.settings, batch.created_ms)
+                part.state, part.deadline_ms = WAITING, batch.deadline_ms
                 parts.append(part)
             parts[-1].size_bytes = parts[-1].builder.append(timestamp, key, value, headers)
         return parts
@@ -563,7 +516,7 @@ class Accumulator:
         """Let no batch of the partition, or of the producer, get a number in this epoch."""
         queue.has_gap = True
         settings, is_last = self.settings, queue.producer_epoch == MAX_EPOCH
-        self._needs_new_id |= settings.is_gapless or settings.is_transactional or is_last
+        self.is_id_spent |= settings.is_gapless or settings.is_transactional or is_last
 
     def expire(self, now_ms: int) -> list[ProducerBatch]:
         """Remove and return the expired batches, except those in flight.
@@ -574,27 +527,22 @@ class Accumulator:
         settings = self.settings
         self.close_open(now_ms - settings.linger_ms - settings.delivery_timeout_ms // 10)
         expired: list[ProducerBatch] = []
-        for queue in self._filled_queues():
+        for queue in list(self._filled.values()):
             while (batch := _first_not_in_flight(queue)) and batch.deadline_ms <= now_ms:
                 self.give_up(batch)
                 expired.append(batch)
         return expired
 
     @property
-    def has_gap(self) -> bool:
-        """Whether the current producer id and epoch cannot be used for further batches."""
-        return self._needs_new_id
-
-    @property
     def needs_producer_id(self) -> bool:
         """Return whether the producer has to get a new producer id now."""
-        if not self._needs_new_id or self.settings.is_transactional:
+        if not self.is_id_spent or self.settings.is_transactional:
             return False
         return not any(batch.has_number for batch in self.batches())
 
     def give_up_id(self, *, drops_numbers: bool) -> None:
         """Need a new producer id; with `drops_numbers`, also for batches that wait for a retry."""
-        self._needs_new_id = True
+        self.is_id_spent = True
         for batch in self.batches():
             if drops_numbers and batch.state is not IN_FLIGHT:
                 batch.drop_number()
@@ -602,24 +550,12 @@ class Accumulator:
     def set_producer(self, producer_id: int, producer_epoch: int) -> None:
         """Use this producer id, with sequences that start at 0."""
         self._producer_id, self._producer_epoch = producer_id, producer_epoch
-        self._needs_new_id = False
+        self.is_id_spent = False
         for queue in self._queues.values():
             queue.begin_epoch(producer_epoch)
 
-    def _filled_queues(self) -> list[_Queue]:
-        return list(self._filled.values())
-
     def _open(self, queue: _Queue, topic: str, partition: int, now_ms: int) -> ProducerBatch:
-        settings = self.settings
-        deadline_ms = now_ms + settings.delivery_timeout_ms
-        batch = ProducerBatch(
-            topic,
-            partition,
-            settings.compression,
-            now_ms,
-            deadline_ms,
-            is_transactional=settings.is_transactional,
-        )
+        batch = ProducerBatch(topic, partition, self.settings, now_ms)
         batch.delivery.loop, batch.delivery.on_wait = self._loop, self.on_wait
         queue.batches.append(batch)
         self._filled[topic, partition] = queue
@@ -636,9 +572,9 @@ class Accumulator:
 
     def _next_batch(self, queue: _Queue) -> ProducerBatch | None:
         """Return the oldest batch that is not in flight; after a gap, first the numbered ones."""
-        if self._needs_new_id or queue.has_gap:
+        if self.is_id_spent or queue.has_gap:
             numbered = [each for each in queue.batches if each.has_number]
-            if numbered or self._needs_new_id:
+            if numbered or self.is_id_spent:
                 return next((each for each in numbered if each.state is not IN_FLIGHT), None)
         return _first_not_in_flight(queue)
 
@@ -663,7 +599,6 @@ NO_ROOM: Final = 0
 ADDED: Final = 1
 BATCH_OPENED: Final = 2
 BATCH_FULL: Final = 3
-TOO_LARGE: Final = 4
 
 
 def _first_not_in_flight(queue: _Queue) -> ProducerBatch | None:
@@ -672,48 +607,23 @@ def _first_not_in_flight(queue: _Queue) -> ProducerBatch | None:
 
 
 def record_bytes(key: bytes | None, value: bytes | None, headers: Sequence[RecordHeader]) -> int:
-    """Return an upper bound for the record's size; `append` contains the same calculation."""
-    headers_bytes = _headers_bytes(headers) if headers else 0
-    return RECORD_OVERHEAD_BYTES + len(key or b"") + len(value or b"") + headers_bytes
-
-
-def _headers_bytes(headers: Sequence[RecordHeader]) -> int:
-    """Return an upper bound for the size of the headers."""
-    size_bytes = 0
-    for name, value in headers:  # This runs for every record, and `sum` is slower.
-        size_bytes += HEADER_OVERHEAD_BYTES + 4 * len(name) + (len(value) if value else 0)
+    """Return an upper bound for the record's size."""
+    size_bytes = RECORD_OVERHEAD_BYTES + len(key or b"") + len(value or b"")
+    for name, data in headers:
+        size_bytes += HEADER_OVERHEAD_BYTES + 4 * len(name) + len(data or b"")
     return size_bytes
 
 
-Callback = Callable[..., object]
+type Callback = Callable[..., object]
+type Schedule = Callable[[], object]
 
-Schedule = Callable[[], object]
+
+def _nobody() -> None:
+    """Stand in for a weak reference whose object is gone."""
 
 
 class BatchDelivery:
     """The outcome of a batch: its base offset, or an error."""
-
-    __slots__ = (
-        "__weakref__",
-        "append_time_ms",
-        "base_offset",
-        "cancelled",
-        "error",
-        "first_index",
-        "is_done",
-        "is_logged",
-        "loop",
-        "on_done",
-        "on_free",
-        "on_wait",
-        "part_ends",
-        "partition",
-        "parts",
-        "seen",
-        "timestamps",
-        "topic",
-        "waiting",
-    )
 
     def __init__(self, topic: str, partition: int) -> None:
         """Start without an outcome."""
@@ -721,15 +631,13 @@ class BatchDelivery:
         self.partition = partition
         self.loop: Any = None
         """The event loop of the producer, in which the records can be awaited."""
-        self.timestamps = array("q")
+        self.timestamps = array(_INT64)
         """The timestamp of each record."""
         self.is_done = False
         self.is_logged = False
         """Whether the error was logged, or the program gets it from `close` or its transaction."""
         self.parts: tuple[BatchDelivery, ...] = ()
         """The deliveries that replace this one after its batch was split."""
-        self.part_ends: tuple[int, ...] = ()
-        """For each part the index, in this batch, of the first record after it."""
         self.first_index = 0
         """For a part, the index that its first record had before any split."""
         self.on_done: Callable[[BatchDelivery], object] | None = None
@@ -751,6 +659,16 @@ class BatchDelivery:
         """
         self.waiting: dict[int, list[tuple[Callback, Schedule]]] = {}
         """For each record's index its callbacks, each with the function that schedules it."""
+        self.senders: WeakSet[object] = WeakSet()
+        """The tasks or threads that have sent the records; the parts share this set too."""
+        self.last_sender: Callable[[], object] = _nobody
+        """A weak reference to one of these, for which `send` can skip `note_sender`."""
+
+    def note_sender(self, sender: object) -> None:
+        """Note that this task or thread has added a record, so that its flush raises the error."""
+        if sender is not None:
+            self.senders.add(sender)
+            self.last_sender = ref(sender)
 
     @property
     def open_count(self) -> int:
@@ -796,38 +714,33 @@ class BatchDelivery:
     def fail(self, error: BaseException) -> None:
         """Mark the records as failed: their deliveries raise this error."""
         self.error = error
-        self.seen.update(self.first_index + index for index in self.cancelled)
         self._finish()
 
     def split(self, counts: Sequence[int]) -> tuple[BatchDelivery, ...]:
         """Split this delivery like its batch; the n-th returned part has `counts[n]` records."""
         parts = tuple(BatchDelivery(self.topic, self.partition) for _ in counts)
-        self.part_ends = tuple(accumulate(counts))
-        begin = 0
-        for part, end in zip(parts, self.part_ends, strict=True):
+        for part, (begin, end) in zip(parts, pairwise([0, *accumulate(counts)]), strict=True):
             part.loop, part.on_done, part.seen = self.loop, self.on_done, self.seen
-            part.first_index = self.first_index + begin
+            part.senders, part.first_index = self.senders, self.first_index + begin
             part.timestamps = self.timestamps[begin:end]
             part.cancelled = frozenset(
                 each - begin for each in self.cancelled if begin <= each < end
             )
-            begin = end
         self.parts = parts  # Only now, because another thread may call `locate`.
         for index, waiting in self.waiting.items():
             part, part_index = self.locate(index)
             part.waiting[part_index] = waiting
         self.waiting, self.on_wait = {}, None
-        self.timestamps = array("q")
+        self.timestamps = array(_INT64)
         return self.parts
 
     def locate(self, index: int) -> tuple[BatchDelivery, int]:
         """Return the current delivery of this record, and the record's index in it."""
-        delivery = self
-        while delivery.parts:
-            number = bisect_right(delivery.part_ends, index)
-            index -= delivery.part_ends[number - 1] if number else 0
-            delivery = delivery.parts[number]
-        return delivery, index
+        if not self.parts:
+            return self, index
+        index += self.first_index
+        part = self.parts[bisect_right(self.parts, index, key=lambda each: each.first_index) - 1]
+        return part.locate(index - part.first_index)
 
     def error_of(self, index: int) -> BaseException | None:
         """Return the error of this record, and note that it was retrieved."""
@@ -838,6 +751,7 @@ class BatchDelivery:
     def cancel(self, index: int) -> None:
         """Mark the delivery of this record as cancelled; the record itself is sent anyway."""
         self.cancelled |= {index}
+        self.seen.add(self.first_index + index)
         self._notify(index)
 
     def metadata(self, index: int) -> RecordMetadata:

@@ -11,8 +11,8 @@ from typing import Any, Final
 
 from ...protocol.records import RecordHeader
 
-PLAIN_TYPES: Final = frozenset({bytes, bytearray, type(None)})
-"""Keys and values of exactly these types need no conversion."""
+PLAIN_TYPES: Final = frozenset({bytes, type(None)})
+"""Keys and values of exactly these types need no conversion, and cannot change."""
 
 # Parts of a buffer's format, as in "T{i:count:O:item:}".
 _FIELD_NAME: Final = re.compile(":[^:]*:")

@@ -8,40 +8,26 @@ calls are fast again. If each call had to wake up for its turn, busy tasks would
 fast as others leave it.
 """
 
-import operator
 from collections import deque
 from collections.abc import Callable
-from typing import Final, NamedTuple, Self
+from typing import Self
 
-Lines = dict[str, deque["Place"]]
+type Lines = dict[str, deque[Place]]
 """The places of the unfinished calls of each topic, oldest first; no line is empty."""
-
-
-class Turn(NamedTuple):
-    """When a call may append its records, and to which transaction they belong."""
-
-    run: Callable[[Callable[[], object]], object]
-    """Calls a function when the earlier calls allow it; see `Place`."""
-    transaction_count: int | None
-    """How many transactions had begun before the call; None if it has not waited since."""
-
-    def is_outlived(self, transaction_count: int) -> bool:
-        """Return whether another transaction has begun, which must not get the call's records."""
-        return self.transaction_count not in (None, transaction_count)
-
-
-AT_ONCE: Final = Turn(operator.call, None)
 
 
 class Place:
     """The place of one call in its topic's line, which it holds until the end of a `with` block."""
 
-    __slots__ = ("_action", "_is_finished", "_lines", "_topic")
-
-    def __init__(self, lines: Lines, topic: str) -> None:
-        """Join the end of the line."""
+    def __init__(
+        self, lines: Lines, topic: str, transaction_count: int = 0, *, is_single: bool = False
+    ) -> None:
+        """Join the end of the line. If the call has a single action, later calls follow at once."""
+        self.transaction_count = transaction_count
+        """How many transactions had begun before the call; a later one must not get its records."""
         self._lines = lines
         self._topic = topic
+        self._is_single = is_single
         self._action: Callable[[], object] | None = None
         self._is_finished = False
         lines.setdefault(topic, deque()).append(self)
@@ -54,14 +40,9 @@ class Place:
         self._advance()
 
     def in_turn(self, action: Callable[[], object]) -> None:
-        """Call `action` once all earlier calls are finished; later calls go on waiting."""
-        self._action = action
+        """Call `action` once all earlier calls are finished."""
+        self._action, self._is_finished = action, self._is_single
         self._advance()
-
-    def finish_in_turn(self, action: Callable[[], object]) -> None:
-        """Call `action` once all earlier calls are finished, and then let later calls follow."""
-        self._is_finished = True
-        self.in_turn(action)
 
     def _advance(self) -> None:
         while line := self._lines.get(self._topic):

@@ -9,27 +9,31 @@ real future for each record would cost more than encoding the record. Kafka's Ja
 same pair: FutureRecordMetadata and ProduceRequestResult.
 
 Cancelling a Delivery ends the waiting; the record is sent anyway. If a record fails and its error
-is never retrieved, the error is logged, as asyncio does for futures, and `close` raises it.
+is never retrieved, the error is logged, as asyncio does for futures, and `flush` or `close`
+raises it.
 """
 
 import asyncio
 from collections.abc import Callable, Generator
 from contextvars import Context, copy_context
-from typing import Any
+from typing import Any, Final
 
 from ..record import RecordMetadata
 from .accumulator import BatchDelivery
+
+# Python 3.14's `shield` adds this callback when its wait is cancelled. It would retrieve the error
+# only to log it, and `close` would then raise nothing.
+_LOGGER_OF_SHIELD: Final[object] = getattr(asyncio.tasks, "_log_on_exception", None)
 
 
 class Delivery:
     """The pending result of one `send`; await it for the record's offset.
 
-    After the last retry, it raises KafkaTimeout. If the message says "may have been written", the
-    broker may have stored the record although no response arrived, and sending it again can make a
-    duplicate.
+    After `delivery_timeout_ms`, it raises KafkaTimeout. If the message says "may have been
+    written", sending the record again can create a duplicate.
 
-    If the program stops waiting, as with `asyncio.wait_for`, the record is still sent. To wait for
-    less time, lower `request_timeout_ms` and `delivery_timeout_ms` instead.
+    If the program stops waiting, as with `asyncio.wait_for`, the record is still sent. To give up a
+    record sooner, lower `request_timeout_ms` and `delivery_timeout_ms`.
     """
 
     __slots__ = ("_batch", "_index")
@@ -98,6 +102,8 @@ class Delivery:
         self, callback: Callable[[Delivery], object], /, *, context: Context | None = None
     ) -> None:
         """Call `callback(self)` in the event loop once this is done."""
+        if callback is _LOGGER_OF_SHIELD:
+            return
         loop, context = self.get_loop(), copy_context() if context is None else context
 
         def schedule() -> object:

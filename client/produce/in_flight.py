@@ -10,10 +10,8 @@ import asyncio
 import contextlib
 from collections import deque
 from itertools import count, repeat
-from typing import NamedTuple
 
 from ..errors import KafkaError
-from .accumulator import BatchDelivery
 from .bulk import Span
 from .delivery import Delivery
 
@@ -26,7 +24,8 @@ class InFlight:
         self.failed_count = 0
         self.first_error: BaseException | None = None
         self.last_error: BaseException | None = None
-        self._entries: deque[Delivery | _Records] = deque()
+        self._entries: deque[Delivery | Span] = deque()
+        """The records of a span need a delivery each only if their batch fails or is split."""
         self._count = 0
         """The number of records in these entries."""
 
@@ -42,9 +41,8 @@ class InFlight:
 
     def add_span(self, span: Span) -> None:
         """Add the records that `send_records` has appended to one batch."""
-        indexes = range(span.first_index, span.first_index + len(span.records))
-        self._entries.append(_Records(span.batch, indexes))
-        self._count += len(indexes)
+        self._entries.append(span)
+        self._count += len(span.tags)
 
     def fail(self, error: BaseException) -> None:
         """Count a record that could not be written."""
@@ -64,10 +62,10 @@ class InFlight:
                 else:
                     self.fail(error)
             elif entry.batch.parts or entry.batch.error is not None:
-                entries.extendleft(Delivery(entry.batch, each) for each in reversed(entry.indexes))
+                entries.extendleft(map(entry.delivery, reversed(range(len(entry.tags)))))
             else:
-                self._count -= len(entry.indexes)
-                self.acknowledged_count += len(entry.indexes)
+                self._count -= len(entry.tags)
+                self.acknowledged_count += len(entry.tags)
 
     def count_out_of_order(self) -> None:
         """Count all records that have a response, also those behind one that still waits."""
@@ -86,27 +84,18 @@ class InFlight:
         """Wait until at most `limit` records are without a response, and count the others."""
         self.count_answered()
         while self._count > limit:
-            oldest = self._entries[0]
             # Not `await delivery`: Ctrl-C would cancel the record, not only the wait.
             with contextlib.suppress(KafkaError):
-                await asyncio.shield(oldest if isinstance(oldest, Delivery) else oldest.pending())
+                await asyncio.shield(_pending(self._entries[0]))
             self.count_answered()
 
 
-class _Records(NamedTuple):
-    """Records of one batch. Only if it fails or is split do they need a delivery each."""
-
-    batch: BatchDelivery
-    indexes: range
-
-    def done(self) -> bool:
-        return not self.batch.open_count
-
-    def pending(self) -> Delivery:
-        """Return a delivery of the batch that is not done yet."""
-        deliveries = map(Delivery, repeat(self.batch), count())
-        return next(each for each in deliveries if not each.done())
+def _pending(entry: Delivery | Span) -> Delivery:
+    """Return a delivery that is not done yet; for a span, one of its batch."""
+    if isinstance(entry, Delivery):
+        return entry
+    return next(each for each in map(Delivery, repeat(entry.batch), count()) if not each.done())
 
 
-def _count_of(entry: Delivery | _Records) -> int:
-    return 1 if isinstance(entry, Delivery) else len(entry.indexes)
+def _count_of(entry: Delivery | Span) -> int:
+    return 1 if isinstance(entry, Delivery) else len(entry.tags)

@@ -15,9 +15,11 @@ or without a leader. The caller passes the random generator.
 """
 
 import zlib
-from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
-from struct import Struct
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from itertools import groupby
+from struct import Struct, unpack
 from typing import TYPE_CHECKING, Final, Literal
 
 if TYPE_CHECKING:
@@ -31,21 +33,72 @@ _SEED: Final = 0x9747B28C
 _MULTIPLIER: Final = 0x5BD1E995
 _MASK: Final = 0xFFFFFFFF
 _WORD: Final = Struct("<I")  # four bytes of the key, little-endian
+_MIN_LANES: Final = 8
+"""For fewer keys, `murmur2` is faster than `_murmur2_in_lanes`."""
 
 
-class Partitioner(ABC):
-    """Chooses partitions; may keep state for each topic."""
+class Partitioner:
+    """Chooses partitions by a rule of the table above, or with a function of the program."""
 
-    is_sticky = False
-    """Whether the partition of a record without a key depends on how full the batches are."""
+    partition: Callable[[str, bytes | None, int, Sequence[int]], int]
+    """(topic, key, count of partitions, those with a leader, perhaps none) -> partition."""
 
-    @abstractmethod
-    def partition(self, topic: str, key: bytes | None, count: int, available: Sequence[int]) -> int:
-        """Return a partition below `count`; `available` are those with a leader, perhaps none."""
+    def __init__(self, kind: PartitionerName | PartitionFunction, random: Random) -> None:
+        """`random` chooses for records without a key. Raises ValueError for an unknown name."""
+        self.is_function = callable(kind)
+        self.is_sticky = kind == "murmur2"
+        """If so, the producer lets it choose only when the records are appended."""
+        self._random = random
+        self._sticky: dict[str, tuple[Sequence[int], int]] = {}
+        self._turns: dict[str, int] = {}
+        rules = {
+            "murmur2": self._by_murmur2,
+            "consistent_random": self._by_crc32,
+            "round_robin": self._in_turn,
+        }
+        if not callable(kind) and kind not in [*rules]:
+            raise ValueError(f"partitioner must be {', '.join(rules)} or a function, not {kind!r}")
+        self.partition = partial(_by_function, kind) if callable(kind) else rules[kind]
 
     def batch_full(self, topic: str) -> None:
-        """Note that a partition got a full batch: a sticky partitioner then changes partition."""
-        return
+        """Note that a partition got a full batch: the sticky rule then chooses another one."""
+        self._sticky.pop(topic, None)
+
+    def _by_murmur2(
+        self, topic: str, key: bytes | None, count: int, available: Sequence[int]
+    ) -> int:
+        if key is not None:
+            return (murmur2(key) & 0x7FFFFFFF) % count
+        known, sticky = self._sticky.get(topic, (None, -1))
+        if known is not available:  # other leaders than last time, or the first time
+            if sticky not in available:
+                sticky = self._at_random(count, available)
+            self._sticky[topic] = (available, sticky)
+        return sticky
+
+    def _by_crc32(self, _: str, key: bytes | None, count: int, available: Sequence[int]) -> int:
+        return zlib.crc32(key) % count if key else self._at_random(count, available)
+
+    def _in_turn(self, topic: str, _: bytes | None, count: int, available: Sequence[int]) -> int:
+        index = self._turns.get(topic, 0)
+        self._turns[topic] = index + 1
+        return available[index % len(available)] if available else index % count
+
+    def _at_random(self, count: int, available: Sequence[int]) -> int:
+        return self._random.choice(available) if available else self._random.randrange(count)
+
+
+def _by_function(
+    function: PartitionFunction, topic: str, key: bytes | None, count: int, available: Sequence[int]
+) -> int:
+    """Return the result of the program's function; raises ValueError if it is not a partition."""
+    partition = function(key, range(count), available)
+    if not 0 <= partition < count:
+        raise ValueError(
+            f"the partitioner returned {partition} for topic {topic}: it must return 0 to "
+            f"{count - 1}"
+        )
+    return partition
 
 
 def murmur2(key: bytes) -> int:
@@ -64,90 +117,43 @@ def murmur2(key: bytes) -> int:
     return hashed ^ (hashed >> 15)
 
 
-class Murmur2Partitioner(Partitioner):
-    """Chooses by the key's murmur2 hash, else sticky, as Java clients do by default."""
-
-    is_sticky = True
-
-    def __init__(self, random: "Random") -> None:
-        """`random` chooses the partition of a record without a key."""
-        self._random = random
-        self._sticky: dict[str, tuple[Sequence[int], int]] = {}
-
-    def partition(self, topic: str, key: bytes | None, count: int, available: Sequence[int]) -> int:
-        """Choose by the key's murmur2 hash, or without a key stay until `batch_full`."""
-        if key is not None:
-            return (murmur2(key) & 0x7FFFFFFF) % count
-        known, sticky = self._sticky.get(topic, (None, -1))
-        if known is not available:  # other leaders than last time, or the first time
-            if sticky not in available:
-                sticky = _random_partition(self._random, count, available)
-            self._sticky[topic] = (available, sticky)
-        return sticky
-
-    def batch_full(self, topic: str) -> None:
-        """Choose another partition for the next record without a key."""
-        self._sticky.pop(topic, None)
+def murmur2_all(keys: Iterable[bytes]) -> dict[bytes, int]:
+    """Return the hash of each key; those of similar length are hashed together."""
+    hashes = dict.fromkeys(keys, 0)
+    groups = defaultdict[tuple[int, int], list[bytes]](list)
+    for length, same in groupby(sorted(hashes, key=len), len):
+        groups[length % 4, length.bit_length()] += same
+    for group in groups.values():
+        found = _murmur2_in_lanes(group) if len(group) >= _MIN_LANES else map(murmur2, group)
+        hashes.update(zip(group, found, strict=True))
+    return hashes
 
 
-class ConsistentRandomPartitioner(Partitioner):
-    """Chooses by the key's CRC-32, else at random, as librdkafka does by default."""
+def _murmur2_in_lanes(keys: list[bytes]) -> Sequence[int]:
+    """Do the steps of `murmur2` on one long integer, which has a lane of 64 bits for each key.
 
-    def __init__(self, random: "Random") -> None:
-        """`random` chooses the partition of a record whose key is missing or empty."""
-        self._random = random
+    A lane holds 32 bits, so a product stays within it. Masks remove what a shift has moved in.
 
-    def partition(self, topic: str, key: bytes | None, count: int, available: Sequence[int]) -> int:
-        """Choose by the key's CRC-32, or at random if the key is missing or empty."""
-        return zlib.crc32(key) % count if key else _random_partition(self._random, count, available)
-
-
-class RoundRobinPartitioner(Partitioner):
-    """Takes the partitions in turn, with or without a key."""
-
-    def __init__(self) -> None:
-        """Start at the first available partition."""
-        self._next: dict[str, int] = {}
-
-    def partition(self, topic: str, key: bytes | None, count: int, available: Sequence[int]) -> int:
-        """Choose the partition after the topic's last one, among those with a leader."""
-        index = self._next.get(topic, 0)
-        self._next[topic] = index + 1
-        return available[index % len(available)] if available else index % count
-
-
-class FunctionPartitioner(Partitioner):
-    """Chooses partitions with a function of the user."""
-
-    def __init__(self, function: PartitionFunction) -> None:
-        """Call `function` for each record."""
-        self._function = function
-
-    def partition(self, topic: str, key: bytes | None, count: int, available: Sequence[int]) -> int:
-        """Return the function's result; raises ValueError if it is not a partition."""
-        partition = self._function(key, range(count), available)
-        if not 0 <= partition < count:
-            raise ValueError(
-                f"the partitioner returned {partition} for topic {topic}: it must return 0 to "
-                f"{count - 1}"
-            )
-        return partition
-
-
-def make_partitioner(kind: PartitionerName | PartitionFunction, random: "Random") -> Partitioner:
-    """Return the partitioner with this name, or one for this function; raises ValueError."""
-    if callable(kind):
-        return FunctionPartitioner(kind)
-    match kind:
-        case "murmur2":
-            return Murmur2Partitioner(random)
-        case "consistent_random":
-            return ConsistentRandomPartitioner(random)
-        case "round_robin":
-            return RoundRobinPartitioner()
-    names = "murmur2, consistent_random, round_robin or a function"
-    raise ValueError(f"partitioner must be {names}, not {kind!r}")
-
-
-def _random_partition(random: "Random", count: int, available: Sequence[int]) -> int:
-    return random.choice(available) if available else random.randrange(count)
+    The keys are sorted by length, and differ by whole words. Shorter ones get words of zeros in
+    front. Each of these only multiplies the hash, so the seed is divided as often beforehand.
+    """
+    count, length, seeds = len(keys), len(keys[-1]), b""
+    for size, same in groupby(map(len, keys)):
+        seed = (_SEED ^ size) * pow(_MULTIPLIER, (size - length) // 4, 1 << 32) & _MASK
+        seeds += seed.to_bytes(8, "little") * len([*same])
+    padding, word_count = bytes(-length % 4), -(-length // 4)
+    words = memoryview(padding.join([key.rjust(length, b"\0") for key in keys]) + padding).cast("I")
+    mask = int.from_bytes(_MASK.to_bytes(8, "little") * count, "little")
+    hashed = int.from_bytes(seeds, "little")
+    lanes = memoryview(bytearray(8 * count)).cast("I")
+    for index in range(word_count):
+        lanes[::2] = words[index::word_count]
+        word = int.from_bytes(lanes, "little")
+        if index < length // 4:
+            word = (word * _MULTIPLIER) & mask
+            word = (((word ^ (word >> 24)) & mask) * _MULTIPLIER) & mask
+            hashed = ((hashed * _MULTIPLIER) & mask) ^ word
+        else:
+            hashed = ((hashed ^ word) * _MULTIPLIER) & mask
+    hashed = (((hashed ^ (hashed >> 13)) & mask) * _MULTIPLIER) & mask
+    return unpack(f"<{count}Q", ((hashed ^ (hashed >> 15)) & mask).to_bytes(8 * count, "little"))

@@ -1,11 +1,11 @@
 """The rules for the transactions of one producer (KIP-98, KIP-360, KIP-890). PURE.
 
-    NEW ──initialized──> READY ──begin──> OPEN ──flush──> FLUSHING ──end(commit)──> COMMITTING
-                           ↑                │                │                          │
-                           │                └────error───────┴──> FAILED                │
-                           │                                        │                   │
-                           └──ended── ABORTING <──end(abort)────────┘                   │
-                           └──ended─────────────────────────────────────────────────────┘
+    READY ──begin──> OPEN ──flush──> FLUSHING ──end(commit)──> COMMITTING
+      ↑                │                │                          │
+      │                └────error───────┴──> FAILED                │
+      │                                        │                   │
+      └──ended── ABORTING <──end(abort)────────┘                   │
+      └──ended─────────────────────────────────────────────────────┘
     any state ──another producer has taken over, no permission──> STOPPED
 
 Records and offsets can be added only in OPEN. After most errors, the program can abort the
@@ -48,7 +48,6 @@ _FIRST_IMPLICIT_VERSION: Final = 2
 class State(Enum):
     """The states in the module's docstring, each with the reason why it refuses records."""
 
-    NEW = "the producer has not been started"
     READY = "no transaction is open: call begin_transaction(), or use `async with transaction()`"
     OPEN = ""
     FLUSHING = "the transaction is being committed"
@@ -62,8 +61,8 @@ class Transaction:
     """The state of a producer's current transaction."""
 
     def __init__(self) -> None:
-        """Start without a producer id."""
-        self.state = State.NEW
+        """Start without a transaction."""
+        self.state = State.READY
         self.error: KafkaError | None = None
         """The first error of a failed transaction, or the one that stopped the producer."""
         self.is_implicit = False
@@ -103,10 +102,6 @@ class Transaction:
         if self.state is State.STOPPED:
             return self.error
         return KafkaError.of(self.error.code, f"{self.state.value}: {self.error}")
-
-    def initialized(self) -> None:
-        """The producer has its id: transactions can begin."""
-        self.state = State.READY
 
     def begin(self, version: int | None) -> None:
         """Begin with this level of `transaction.version`, or with the last one if it is None."""

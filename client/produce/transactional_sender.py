@@ -13,7 +13,7 @@ transaction.
 
 import asyncio
 from collections.abc import Callable, Iterable
-from typing import Final, TypeVar
+from typing import Final
 
 from ...protocol.api.add_offsets_to_txn import AddOffsetsToTxnRequest, AddOffsetsToTxnResponse
 from ...protocol.api.add_partitions_to_txn import (
@@ -36,7 +36,8 @@ from ...protocol.topic_partition import TopicPartition
 from ...transport.connection import Connection
 from ..errors import KafkaTimeout, ProducerFenced, TransactionTimedOut, UnsupportedByCluster
 from ..group.coordinator import Coordinator
-from ..group.offsets import Commit, CommittedOffsets, GroupMetadata
+from ..group.offsets import Commit, GroupMetadata, Offsets, are_offsets, committable
+from ..group.outcome import Outcome
 from ..lifecycle.tasks import BackgroundTask
 from ..network.metadata import by_topic, error_code_of
 from ..network.network import ANY_NODE, Network
@@ -50,11 +51,10 @@ from ..network.reactions import (
     Reaction,
     Reactions,
 )
+from ..record import Records, records_in
 from .accumulator import Accumulator, ProducerBatch
 from .sender import Sender
 from .transaction import State, Transaction
-
-T = TypeVar("T")
 
 FEATURE: Final = "transaction.version"
 
@@ -100,6 +100,8 @@ class TransactionalSender(Sender):
         self.is_abort_unfinished = False
         """Whether the last `abort` has failed, and has to be called again."""
         self._is_commit_cancelled = False
+        self._outcome = Outcome()
+        """That of the open transaction, or else of the next one."""
         self._adding: BackgroundTask | None = None
         """Adds the waiting partitions to the transaction."""
         self._update()
@@ -115,12 +117,7 @@ class TransactionalSender(Sender):
                 f"{connection.address} does not support transactions: upgrade the cluster, or "
                 f"create the producer without transactional_id={self._id!r}"
             )
-        response = await self._request_producer_id(timeout_ms)
-        if response.error_code:
-            raise self._error(response.error_code)
-        self._use_producer(response.producer_id, response.producer_epoch)
-        self.transaction.initialized()
-        self._update()
+        await self._increase_epoch(timeout_ms)
 
     async def finish_previous(self, timeout_ms: int) -> None:
         """Finish the previous transaction if its outcome is decided, but no call waits for that."""
@@ -184,9 +181,17 @@ class TransactionalSender(Sender):
         )
 
     async def send_offsets(
-        self, offsets: CommittedOffsets, group: GroupMetadata, timeout_ms: int
+        self, argument: Offsets | Records, group: GroupMetadata, timeout_ms: int
     ) -> None:
         """Commit offsets of a group with the transaction, which fails if this does."""
+        records = [] if are_offsets(argument) else records_in(argument)
+        offsets = committable(records or argument)
+        if group.on_sent is not None and self.transaction.can_abort:  # also if it has failed
+            try:
+                group.on_sent(offsets, records, self._outcome)
+            except RuntimeError as error:
+                self._fail_transaction(KafkaError(str(error)))
+                raise
         if self.refusal is not None:
             raise self.refusal.with_traceback(None)
         if not offsets:
@@ -202,6 +207,11 @@ class TransactionalSender(Sender):
             is_ours = isinstance(error, KafkaError)
             self._fail_transaction(error if is_ours else KafkaError("the offsets were not sent"))
             raise
+
+    def close(self) -> None:
+        """Stop; a transaction that has not ended counts as failed."""
+        self._outcome.has_failed = True
+        super().close()
 
     def _ready(self, now_ms: int) -> list[TopicPartition]:
         """Return the partitions that have a batch to send and belong to the transaction.
@@ -259,6 +269,8 @@ class TransactionalSender(Sender):
     def _update(self) -> None:
         """Let `send` accept or refuse records, according to the state of the transaction."""
         self.refusal = self.transaction.refusal()
+        if self.transaction.state in (State.FAILED, State.ABORTING, State.STOPPED):
+            self._outcome.has_failed = True
 
     async def _flush(self) -> None:
         """Wait until each batch has an outcome, which all have after their delivery timeout."""
@@ -280,6 +292,15 @@ class TransactionalSender(Sender):
 
     async def _add_partitions(self) -> None:
         """Add the waiting partitions to the transaction, until none is left."""
+
+        def codes_of(response: AddPartitionsToTxnResponse) -> list[int]:
+            """Return the error codes; the reasons for OPERATION_NOT_ATTEMPTED come first."""
+            topics = response.results_by_topic_v3_and_below
+            codes = [e.partition_error_code for topic in topics for e in topic.results_by_partition]
+            if ErrorCode.UNKNOWN_TOPIC_OR_PARTITION in codes:  # The topic may be a new one.
+                self._network.request_refresh()
+            return sorted(codes, key=lambda code: code == _NOT_ATTEMPTED)
+
         while waiting := list(self.transaction.waiting):
             topics = [
                 AddPartitionsToTxnTopic(name=name, partitions=indexes)
@@ -296,7 +317,7 @@ class TransactionalSender(Sender):
                     request,
                     AddPartitionsToTxnResponse,
                     self._settings.request_timeout_ms,
-                    _codes_of_partitions,
+                    codes_of,
                     ADD_PARTITIONS_TO_TXN,
                     _LAST_ADD_OF_CLIENTS,
                     backoff_ms=ADD_BACKOFF_MS,
@@ -318,11 +339,7 @@ class TransactionalSender(Sender):
             group_id=group_id,
         )
         await self._ask(
-            request,
-            AddOffsetsToTxnResponse,
-            timeout_ms,
-            lambda response: [response.error_code],
-            ADD_OFFSETS_TO_TXN,
+            request, AddOffsetsToTxnResponse, timeout_ms, _only_code, ADD_OFFSETS_TO_TXN
         )
 
     async def _send_offsets(self, commit: Commit, group: GroupMetadata, timeout_ms: int) -> None:
@@ -401,23 +418,15 @@ class TransactionalSender(Sender):
             transaction.is_known = False
             if response.producer_id >= 0:
                 self._use_producer(response.producer_id, response.producer_epoch)
-        if self._accumulator.has_gap:
+        if self._accumulator.is_id_spent:
             await self._increase_epoch(timeout_ms)
         transaction.ended()
+        self._outcome = Outcome()
         self._update()
 
     async def _increase_epoch(self, timeout_ms: int) -> None:
-        """Get the next epoch, whose sequence numbers start at 0 (KIP-360)."""
-        response = await self._request_producer_id(timeout_ms)
-        if response.error_code:
-            error = self._error(response.error_code)
-            self.transaction.stop(error)
-            self._update()
-            self.wake()
-            raise error
-        self._use_producer(response.producer_id, response.producer_epoch)
+        """Get the producer id and its next epoch, with sequences that start at 0 (KIP-360)."""
 
-    async def _request_producer_id(self, timeout_ms: int) -> InitProducerIdResponse:
         def request_of(version: int) -> InitProducerIdRequest:
             request = InitProducerIdRequest(
                 transactional_id=self._id, transaction_timeout_ms=self._timeout_ms
@@ -427,19 +436,22 @@ class TransactionalSender(Sender):
                 request.producer_epoch = self._producer_epoch
             return request
 
-        return await self._coordinator.request(
-            request_of,
-            InitProducerIdResponse,
-            timeout_ms,
-            lambda response: [response.error_code],
-            INIT_PRODUCER_ID,
+        response = await self._coordinator.request(
+            request_of, InitProducerIdResponse, timeout_ms, _only_code, INIT_PRODUCER_ID
         )
+        if response.error_code:
+            error = self._error(response.error_code)
+            self.transaction.stop(error)
+            self._update()
+            self.wake()
+            raise error
+        self._use_producer(response.producer_id, response.producer_epoch)
 
     def _use_producer(self, producer_id: int, producer_epoch: int) -> None:
         self._producer_id, self._producer_epoch = producer_id, producer_epoch
         self._accumulator.set_producer(producer_id, producer_epoch)
 
-    async def _ask(
+    async def _ask[T](
         self,
         request: object,
         response_class: type[T],
@@ -499,14 +511,8 @@ class TransactionalSender(Sender):
         return KafkaError.of(code, f"transactional id {self._id!r}: {message or known}")
 
 
-def _codes_of_partitions(response: AddPartitionsToTxnResponse) -> list[int]:
-    """Return the error codes, those first that are the reason for OPERATION_NOT_ATTEMPTED."""
-    codes = [
-        each.partition_error_code
-        for topic in response.results_by_topic_v3_and_below
-        for each in topic.results_by_partition
-    ]
-    return sorted(codes, key=lambda code: code == _NOT_ATTEMPTED)
+def _only_code(response: InitProducerIdResponse | AddOffsetsToTxnResponse) -> list[int]:
+    return [response.error_code]
 
 
 def _message_about_topics(response: AddPartitionsToTxnResponse, code: int) -> str | None:

@@ -6,6 +6,7 @@ session        the share session with one leader: epochs, locks and unsent ackno
 acquired       finds the acquired records, and the gaps between them, in fetched batches
 claims         the records whose locks the worker of a queue wants back
 pace           which leader gets the next fetch, for how many records, and how long it may wait
-implicit_acks  which records a program has processed
+holders        which task or thread has which open records
+group_setup    the configs of a new group
 feed           hands out the fetched records; what only a worker needs of the consumer
 """

@@ -3,7 +3,7 @@
 A worker takes records as bytes and deserializes them itself, because a dead letter has the bytes.
 """
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple, cast
@@ -17,7 +17,7 @@ from ..group.driver import MembershipDriver
 from ..network.network import Network
 from ..record import ShareRecord
 from .fetcher import FetcherSettings, ShareFetcher
-from .implicit_acks import ImplicitAcks
+from .holders import Holders
 from .member import ShareMember
 from .session import OnResult
 
@@ -28,7 +28,7 @@ class ShareParts(NamedTuple):
     network: Network
     driver: MembershipDriver[ShareMember]
     fetcher: ShareFetcher
-    implicit_acks: ImplicitAcks
+    holders: Holders
 
 
 class ShareFeed(Feed):
@@ -50,9 +50,13 @@ class ShareFeed(Feed):
         self._changes: dict[str, object] = {}
         self.prepared: object = None
         """The `lifetime` for which a worker has configured the group; None without a worker."""
+        self.configures_group = True
+        """The consumer's option `configure_group`."""
+        self.before_join: Callable[[Network], Awaitable[None]] | None = None
+        """The part of a worker's set-up that the consumer runs before it joins the group."""
 
     def hand_over(self) -> None:
-        """Return exactly the records that are asked for, as bytes, and accept none implicitly.
+        """Return exactly the records that are asked for, as bytes, and track none as open.
 
         Raises ValueError after `start`.
         """
@@ -147,18 +151,20 @@ class ShareFeed(Feed):
                 self.release_undecodable([error])
         return records
 
+    def release(self, records: Iterable[ShareRecord]) -> None:
+        """Release records that the program does not get."""
+        _, _, fetcher, holders = self._require_running()
+        for record in records:
+            holders.discard(record)
+            if fetcher.holds(record):
+                fetcher.acknowledge(record, RELEASE, None)
+
     def release_undecodable(
         self, errors: list[DeserializationError], raised: DeserializationError | None = None
     ) -> None:
         """Release the records of these errors. The next calls raise each error, except `raised`."""
-        _, _, fetcher, implicit_acks = self._require_running()
-        for error in errors:
-            record = cast(ShareRecord, error.record)
-            implicit_acks.discard(record)
-            if fetcher.holds(record):
-                fetcher.acknowledge(record, RELEASE, None)
-            if error is not raised:
-                fetcher.errors.append(error)
+        self.release(cast(ShareRecord, error.record) for error in errors)
+        self._require_running().fetcher.errors += (each for each in errors if each is not raised)
 
     @property
     def has_deserializers(self) -> bool:

@@ -22,8 +22,8 @@ class ShareMember(HeartbeatMember):
         ShareGroupHeartbeatRequest: (ShareGroupHeartbeatResponse, GROUP_HEARTBEAT)
     }
     UNSUPPORTED = (
-        "the cluster has no share groups: they need minikafka 0.3 or Apache Kafka 4.1 on all "
-        "brokers, and the feature share.version; use Consumer instead, or upgrade the cluster"
+        "the cluster has no share groups: they need Apache Kafka 4.1 on all brokers, and the "
+        "feature share.version; use Consumer instead, or upgrade the cluster"
     )
 
     def _request(self, epoch: int, *, is_full: bool) -> ShareGroupHeartbeatRequest:

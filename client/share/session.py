@@ -41,7 +41,7 @@ from .acquired import Acquired
 
 MAX_EPOCH: Final = 2**31 - 1
 
-OnResult = Callable[[KafkaError | None], None]
+type OnResult = Callable[[KafkaError | None], None]
 
 
 class SharePartition(NamedTuple):
@@ -91,7 +91,7 @@ class Acknowledgements:
         return batches
 
 
-ByPartition = dict[SharePartition, Acknowledgements]
+type ByPartition = dict[SharePartition, Acknowledgements]
 
 
 class ShareSession:

@@ -37,6 +37,7 @@ FRONT: Final = {
     "docs/README.ko.md": "index.ko.md",
     "docs/website/site.css": "site.css",
     "docs/website/site.js": "site.js",
+    "tests/broker/raft/scripts/README.md": "raft-scripts.md",
     "tutorials/README.md": "tutorials/index.md",
     "tutorials/choosing_values.md": "tutorials/choosing_values.md",
     "tutorials/demos/README.md": "tutorials/demos.md",
@@ -58,6 +59,8 @@ LINK_OR_NAME: Final = re.compile(LINK.pattern + r"|`(\w[\w./-]*)(?:::([\w.]+))?`
 SOURCES: Final = (".py", ".jmx", ".toml", ".txt", ".yaml", ".yml")
 """The kinds of files whose names become links."""
 PRINTED: Final = re.compile(r"(?<=<!-- printed: the program above -->\n)```text$", re.MULTILINE)
+STATE_DIAGRAM: Final = re.compile(r"^```mermaid\nstateDiagram.*?^```$", re.DOTALL | re.MULTILINE)
+LABEL_COLUMNS: Final = 12
 MERMAID: Final = Path.home() / ".cache/minikafka/mermaid-13.0.0/mermaid.min.js"
 """Draws the state diagrams; `make docs` fetches it. The theme would load it from another host."""
 
@@ -120,8 +123,18 @@ def moved(text: str, name: str, where: dict[str, str]) -> str:
     ]
     text = PRINTED.sub(output_fence("Output"), "".join(parts))
     if "```mermaid" in text:
+        text = STATE_DIAGRAM.sub(lambda diagram: narrowed(diagram[0]), text)
         text += f'\n<script src="{path_to(MERMAID.name, where[name])}"></script>\n'
     return text.replace("<details>", "<details markdown>")
+
+
+def narrowed(diagram: str) -> str:
+    """A state diagram with short lines in its labels: a wide one shrinks until it is unreadable."""
+
+    def wrapped(label: re.Match[str]) -> str:
+        return "<br>".join(textwrap.wrap(label[0], LABEL_COLUMNS, break_long_words=False))
+
+    return f'<div class="diagram" markdown>\n\n{re.sub(r"(?<=: ).+", wrapped, diagram)}\n\n</div>'
 
 
 def new_link(link: re.Match[str], name: str, where: dict[str, str]) -> str:

@@ -24,6 +24,14 @@ NO_TRANSLATION: Final = (
     '<div id="no-translation" class="md-typeset" lang="ko" popover>'
     '이 페이지는 한국어 번역이 없습니다. <a href="{}">한국어 문서 목록 보기</a></div>'
 )
+KOREAN_LABELS: Final = {
+    "On this page": "목차",
+    "Switch to light mode": "밝은 화면으로 바꾸기",
+    "Switch to dark mode": "어두운 화면으로 바꾸기",
+    "Follow the system": "시스템 설정 따르기",
+}
+KOREAN_TITLES: Final = {"client.html#read-a-topic-to-its-end": "토픽 끝까지 읽기 (영어)"}
+"""For the search: sections without a translation that Korean readers look for."""
 
 
 def language_of(place: str) -> str:
@@ -58,7 +66,9 @@ def mark_languages(site: Path, places: Collection[str]) -> None:
 
 
 def _as_korean(html: str) -> str:
-    html = html.replace('<html lang="en"', '<html lang="ko"').replace("On this page", "목차")
+    html = html.replace('<html lang="en"', '<html lang="ko"')
+    for english, korean in KOREAN_LABELS.items():
+        html = html.replace(english, korean)
     return SEARCH_FOLDER.sub(r"\1/ko", html, count=1)
 
 
@@ -75,7 +85,10 @@ def split_search(site: Path) -> None:
     """
     index = json.loads((site / "search.json").read_bytes())
     english = [each for each in index["items"] if language_of(each["location"]) == "en"]
-    both = [each | {"location": f"../{each['location']}"} for each in index["items"]]
+    titled = [
+        e | {"title": KOREAN_TITLES[at]} for e in english if (at := e["location"]) in KOREAN_TITLES
+    ]
+    both = [each | {"location": f"../{each['location']}"} for each in index["items"] + titled]
     (site / "ko").mkdir()
     shutil.copy(site / "sitemap.xml", site / "ko")  # The theme loads it from the same folder.
     for folder, items in ((site, english), (site / "ko", both)):

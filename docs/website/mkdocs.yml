@@ -14,10 +14,14 @@ theme:
     - content.code.copy
     - search.highlight
   palette:
+    - media: "(prefers-color-scheme)"
+      toggle: {icon: lucide/sun-moon, name: Switch to light mode}
     - media: "(prefers-color-scheme: light)"
       scheme: default
+      toggle: {icon: lucide/sun, name: Switch to dark mode}
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
+      toggle: {icon: lucide/moon, name: Follow the system}
 
 plugins:
   - search:
@@ -93,6 +97,7 @@ nav:
           - Share groups: share-groups.md
           - Transactions: transactions.md
           - Controller: controller.md
+          - Raft by example: raft-scripts.md
           - Control plane: control-plane.md
           - How jobs reach workers: task-delivery.md
       - Glossary:

@@ -71,7 +71,7 @@ def _look_up(placeholder: re.Match[str], options: Mapping[str, str]) -> str:
     return provider(path, key, lambda parameter: options.get(f"{prefix}param.{parameter}"))
 
 
-_Parameters = Callable[[str], str | None]
+type _Parameters = Callable[[str], str | None]
 
 
 def _from_file(path: str, key: str, parameter: _Parameters) -> str:

@@ -1,5 +1,7 @@
 """What commands and the web UI show of queues, and do to them.
 
+job_states   decides the state of one job
+counting     which records a count reads, and what it makes of them
 state        the jobs and workers of a queue, and what needs attention
 search       finds single jobs among its records
 retries      finds the retries that are to run now

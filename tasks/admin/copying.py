@@ -26,7 +26,7 @@ from array import array
 from asyncio.tasks import sleep
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from itertools import groupby
 from typing import Any, Final, NamedTuple
 
@@ -49,9 +49,9 @@ from ...client.errors import KafkaTimeout
 from ...client.produce.accumulator import record_bytes
 from ...client.producer import CompressionName
 from ...client.record import ConsumerRecord, ProducerRecord
-from ...client.work.dead_letters.resend_log import BLOCK_OFFSETS, Batch, Claim, ResendLog
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
+from ...worker import ResendLog
 from ..channel import send_instructions
 from ..formats.hook_log import CHECKPOINT_KEY, Checkpoint, TopicEnds, parse_checkpoint
 from ..formats.instructions import Import, pause
@@ -328,16 +328,15 @@ class QueueDestination(StoredQueue):
         )
         await self._send(*retries)
 
-    def _resend_entries(self) -> Iterator[bytes]:
+    def _resend_entries(self) -> list[bytes]:
         """Return resend log entries that mark the resent dead letters at their new offsets."""
         source, letters = self.source, self.owned.letters
-        log, empty = ResendLog(self.topics[letters].id), ResendLog(b"")
-        for batch in source.resent.beyond(empty):
+        places: list[tuple[int, int]] = []
+        for batch in source.resent.beyond(ResendLog(b"")):
             name = TopicPartition(letters, batch.partition)
             unpurged = (each for each in batch.offsets if each in source.offsets[name])
-            for new in map(self._new[name].translate, unpurged):
-                log.add(Batch(name.partition, new // BLOCK_OFFSETS).with_only([new]))
-        return (log.result(Claim(-1, each, []), each) for each in log.beyond(empty))
+            places += ((name.partition, self._new[name].translate(each)) for each in unpurged)
+        return ResendLog(self.topics[letters].id).entries_for(places)
 
     async def _copy_hook_log(self) -> None:
         name = TopicPartition(self.owned.hooks, 0)
@@ -375,7 +374,7 @@ class QueueDestination(StoredQueue):
             else:
                 producer = await self._copier.producer()
                 sent = [await producer.send(*each) for each in copies]
-                await producer.flush()
+                await producer.flush(raise_errors=False)
                 errors = [each.exception() for each in sent]  # Otherwise the producer logs each.
                 if any(errors):
                     raise next(filter(None, errors))

@@ -1,16 +1,22 @@
-"""Deletes the records that a user has agreed to delete, and refuses those that must stay."""
+"""Deletes the records that a user has agreed to delete, and refuses those that must stay.
+
+Changes of a topic's configs or of a group are refused too, if they would lose or repeat jobs.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from ...client.admin import AdminClient, ConfigResource
-from ...client.administration.permissions import if_allowed
+from ...client.administration.permissions import if_allowed, is_denial
 from ...client.network.metadata import TopicInfo
-from ...client.work.dead_letters.resend_log import LOG_SUFFIX
+from ...protocol.claims import is_task_name
 from ...protocol.dead_letters import TOPIC_PREFIX
+from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_names import SCHEMAS_TOPIC
 from ...protocol.topic_partition import TopicPartition
-from ..formats.names import belongs_to_queue, is_delay_name
+from ...worker import LOG_SUFFIX
+from ..formats.names import belongs_to_queue, is_delay_name, owner_of
+from ..formats.retention import deletes_more, needed_configs
 
 
 class Deletion(NamedTuple):
@@ -81,11 +87,81 @@ async def topic_to_empty(admin: AdminClient, name: str) -> TopicInfo:
 
 
 async def require_deletable(admin: AdminClient, names: Sequence[str]) -> None:
-    """Raise ValueError if a topic that stays needs one of these; or KafkaError."""
+    """Raise ValueError if a queue, the registry or a topic that stays needs one of these.
+
+    Also raises KafkaError.
+    """
     staying = set(await admin.list_topics()).difference(names)
     for name in names:
+        if name == SCHEMAS_TOPIC:
+            raise ValueError(_why_records_must_stay(name))
+        if (queue := owner_of(name)) is not None:
+            raise ValueError(
+                f"workers keep their jobs or their state in {name!r}; to delete the whole queue, "
+                f"use `minikafka queue delete {queue}`"
+            )
         if (letters := name.removesuffix(LOG_SUFFIX)) in staying:
             raise ValueError(f"{_why_records_must_stay(name)}; delete the topic {letters!r} first")
+
+
+async def require_safe_configs(
+    admin: AdminClient, name: str, changes: Mapping[str, str | None]
+) -> None:
+    """Raise ValueError if new configs of a topic can delete records that must stay; or KafkaError.
+
+    None restores the cluster's default. A limit that the topic already has may be raised.
+    """
+    resource = ConfigResource.topic(name)
+    for config, needed in needed_configs(name).items():
+        if config not in changes or not deletes_more(config, changes[config], needed):
+            continue
+        present = (await admin.describe_configs([resource]))[resource][config].value
+        if deletes_more(config, changes[config], present or needed):
+            raise ValueError(
+                f"topic {name!r} needs {config}={needed} to keep its records: "
+                f"{_why_records_must_stay(name)}"
+            )
+
+
+async def require_group_deletable(admin: AdminClient, group: str) -> None:
+    """Raise ValueError if workers would repeat jobs without this group; or KafkaError."""
+    if (queue := await _queue_of_group(admin, group)) is not None:
+        raise ValueError(
+            f"without the group {group!r}, finished jobs could run again; to delete the whole "
+            f"queue, use `minikafka queue delete {queue}`"
+        )
+    if is_delay_name(group) and await _may_exist(admin, group):
+        raise ValueError(
+            f"without the group {group!r}, delayed records could be delivered again; delete the "
+            "topic of that name first"
+        )
+
+
+async def require_group_resettable(admin: AdminClient, group: str) -> None:
+    """Raise ValueError if this is a group of a task queue; or KafkaError."""
+    if (queue := await _queue_of_group(admin, group)) is not None:
+        raise ValueError(
+            f"a reset of the group {group!r} could repeat finished jobs or skip waiting ones; to "
+            f"drop jobs, use `minikafka queue purge {queue}` or `minikafka queue cancel`, and to "
+            "run a failed job again, `minikafka queue retry`"
+        )
+
+
+async def _queue_of_group(admin: AdminClient, group: str) -> str | None:
+    """Return the task queue that still needs a group; its groups are named after their topics."""
+    queue = owner_of(group) if is_task_name(group) or is_delay_name(group) else None
+    return queue if queue and await _may_exist(admin, group) else None
+
+
+async def _may_exist(admin: AdminClient, topic: str) -> bool:
+    try:
+        await admin.describe_topics([topic])
+    except KafkaError as error:
+        if error.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+            return False
+        if not is_denial(error):
+            raise
+    return True
 
 
 def _why_records_must_stay(name: str) -> str | None:

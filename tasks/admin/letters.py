@@ -4,9 +4,8 @@ from collections.abc import AsyncGenerator, Container, Mapping
 from contextlib import aclosing
 from typing import Any, NamedTuple
 
-from ...client.work.dead_letters.letter import DeadLetter
-from ...client.work.dead_letters.topic import DeadLetterTopic
 from ...protocol.envelope import call_in, id_in
+from ...worker import DeadLetter, DeadLetterTopic
 from .task_filter import TaskFilter
 
 

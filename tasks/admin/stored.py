@@ -16,24 +16,22 @@ from ...client.administration.side_topics import look_up
 from ...client.delay.steps import CHANNEL
 from ...client.reading import Reader, read_last, read_range
 from ...client.record import ConsumerRecord
-from ...client.work.dead_letters.resend_log import ResendLog
-from ...client.work.partitions import finished
-from ...client.work.shares.group import writes_dead_letters
+from ...client.share.group_setup import writes_dead_letters
 from ...protocol.acl_command import grant
-from ...protocol.envelope import id_in
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
+from ...worker import ReadRecords, ResendLog, decode_finished
 from ..formats.hook_log import Checkpoint, parse_checkpoint
 from ..formats.instructions import Instructions
 from ..formats.names import owned_by, queue_name
 from ..progress import GroupKind, first_unmoved, group_kind, progress_of
 from .admin import QueueAdmin, Topics
-from .search import state_of
+from .job_states import Entry, JobStates
 
 READ_RECORDS: Final = 1000
 
-Records = Sequence[ConsumerRecord]
-_Filter = Callable[[Records], Records]
+type Records = Sequence[ConsumerRecord]
+type _Filter = Callable[[Records], Records]
 
 
 class StoredQueue(QueueAdmin):
@@ -140,12 +138,8 @@ class StoredQueue(QueueAdmin):
 
     def state_of(self, record: ConsumerRecord) -> str:
         """Return the state of the job in a record; "resent" for a dead letter that was resent."""
-        if record.topic == self.owned.letters and record[1:3] in self.resent:
-            return "resent"
-        cancelled = self.instructions.cancelled
-        if cancelled and id_in(record.value) in cancelled:
-            return "cancelled"
-        return "dead" if record.topic == self.owned.letters else state_of(record)
+        states = JobStates(self.instructions.cancelled, resent={self.owned.letters: self.resent})
+        return states.of(Entry.of(record)) or "resent"
 
     def count(self, records: Records) -> Counter[str]:
         """Return the number of jobs in each state, in records from `read` that hold any."""
@@ -188,7 +182,7 @@ class StoredQueue(QueueAdmin):
 
     async def _commit_filter(self, name: TopicPartition, topic_id: bytes) -> _Filter:
         commit = (await self.list_group_offsets(name.topic, [name]))[name]
-        known = finished.ReadRecords(finished.decode(commit, name.topic, name.partition))
+        known = ReadRecords(decode_finished(commit, name.topic, name.partition))
         return partial(known.read, topic_id=topic_id)
 
     async def _share_filter(self, name: TopicPartition, topic_id: bytes) -> _Filter:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class TaskFilter(NamedTuple):
-    """Selects the task with a name, or else the tasks whose dotted names end with it."""
+    """Selects the task with a name, or else the tasks whose names end with it, in any case."""
 
     name: str
     is_full_name: bool = True
@@ -17,4 +17,4 @@ class TaskFilter(NamedTuple):
         """Return whether a job of this task is selected; None stands for a record without one."""
         if task is None or self.is_full_name:
             return task == self.name
-        return f".{task}".endswith(f".{self.name}")
+        return f".{task}".lower().endswith(f".{self.name}".lower())

@@ -5,7 +5,7 @@ attempts      the headers of a job that has run before
 instructions  the pauses, cancellations and retries that operators have asked for
 hook_log      for which dead letters the hooks were sent
 receipts      how finished jobs have ended
-retention     the warning about a limit that would delete jobs
+retention     the configs with which a queue's topics keep their records
 ticks         how far each schedule has come
 
 The format of a job itself is in `protocol/envelope.py`.

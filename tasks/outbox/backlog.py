@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from ...client.work.real_time import monotonic_s
+from ...hosting.real_time import monotonic_s
 from ..cluster import QueueCluster, now_s
 from ..job import Job
 from .database import Database, Execute, first_value

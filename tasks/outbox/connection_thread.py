@@ -14,15 +14,13 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future, wait
 from contextvars import copy_context
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
-from ...client.work.real_time import monotonic_s
+from ...hosting.real_time import monotonic_s
 from ...hosting.system.threads import ThreadQueue
 
 RESPONSE_S: Final = 20.0
 """The limit for connecting and for each statement. A long transaction may take more in all."""
-
-T = TypeVar("T")
 
 
 class ConnectionThread(threading.Thread):
@@ -44,7 +42,7 @@ class ConnectionThread(threading.Thread):
         self._caller_context = copy_context()
         self._deadline_s = 0.0
 
-    def call(self, function: Callable[[], T]) -> T:
+    def call[T](self, function: Callable[[], T]) -> T:
         """Run a function in this thread, and return its result or raise its error.
 
         Raises TimeoutError if the database does not respond for RESPONSE_S.

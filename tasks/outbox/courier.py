@@ -7,12 +7,13 @@ import atexit
 import contextlib
 import os
 import sys
-import threading
+from functools import partial
 from queue import Empty
 from typing import Any, Final
 
 from ...client.blocking.background_loop import background_loop
 from ...client.lifecycle.process_end import at_end_of_child
+from ...client.lifecycle.threads import new_thread
 from ...hosting.system.threads import ThreadQueue
 from .relay import BATCH_ROWS, Relay
 from .store import Entry
@@ -42,9 +43,7 @@ class Courier:
         inbox, process_id = ThreadQueue[Entry | None](), os.getpid()
         if self._inboxes.setdefault(process_id, inbox) is not inbox:
             return
-        thread = threading.Thread(
-            target=self._deliver, args=[inbox], name="minikafka courier", daemon=True
-        )
+        thread = new_thread(partial(self._deliver, inbox), "minikafka courier")
 
         def stop() -> None:
             """At exit, let the thread finish: rows that are sent but not deleted would repeat."""

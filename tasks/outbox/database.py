@@ -22,8 +22,9 @@ from concurrent.futures import Future
 from contextlib import closing, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from functools import partial
-from typing import Any, Final, NamedTuple, Protocol, TypeVar
+from typing import Any, Final, NamedTuple, Protocol
 
+from ...client.lifecycle.threads import new_thread
 from .connection_thread import ConnectionThread, current_connection_thread
 
 TABLE: Final = "minikafka_outbox"
@@ -50,8 +51,6 @@ _DENIED: Final = ("42501", "readonly database", "command denied")
 
 APPLICATION_LOOP: Final = ContextVar[asyncio.AbstractEventLoop | None]("loop", default=None)
 """In a thread that sends the outbox: the event loop of the application's async clients."""
-
-T = TypeVar("T")
 
 
 class _OfThread(threading.local):
@@ -90,7 +89,7 @@ class Database(ABC):
     schema: str | None = None
     """None until a connection has found the table, and in databases without schemas."""
 
-    def run(self, work: Callable[[Execute], T]) -> T:
+    def run[T](self, work: Callable[[Execute], T]) -> T:
         """Call `work` in a transaction, and return its result; raises the database's errors.
 
         In its statements, `$outbox` stands for the table.
@@ -139,7 +138,7 @@ class Database(ABC):
                 "do not look: create it in the default schema, which serves all tenants"
             )
 
-    def call_as_relay(self, function: Callable[[], T]) -> T:
+    def call_as_relay[T](self, function: Callable[[], T]) -> T:
         """Call a function in a new thread with its own connection, and return its result.
 
         So it sees the database as the outbox's sender does. Raises TimeoutError after LOOKUP_S.
@@ -156,7 +155,7 @@ class Database(ABC):
                 result.set_exception(error)
 
         result.set_running_or_notify_cancel()
-        threading.Thread(target=run, name="minikafka lookup", daemon=True).start()
+        new_thread(run, "minikafka lookup").start()
         try:
             return self._wait(result)
         except TimeoutError:
@@ -224,7 +223,7 @@ class Database(ABC):
     def _close(self) -> None: ...
 
     @abstractmethod
-    def _transact(self, work: Callable[[Execute], T]) -> T:
+    def _transact[T](self, work: Callable[[Execute], T]) -> T:
         """Call `work` in a transaction that starts with `_prepare`, or in autocommit."""
 
     @abstractmethod
@@ -238,7 +237,7 @@ class Database(ABC):
     def _look_up(self) -> None:
         """Set `schema` to that in which a new connection finds the table."""
 
-    def _run(self, work: Callable[[Execute], T]) -> T:
+    def _run[T](self, work: Callable[[Execute], T]) -> T:
         thread = current_connection_thread()  # With an async driver, `work` runs in another one.
 
         def execute_one(execute: Execute, statement: str, /, **values: object) -> Result:
@@ -252,7 +251,7 @@ class Database(ABC):
 
         return self._transact(work_with)
 
-    def _within_limit(self, function: Callable[[], T]) -> T:
+    def _within_limit[T](self, function: Callable[[], T]) -> T:
         if (thread := _own.delegate) is None:
             return function()
         if thread.is_abandoned:
@@ -268,7 +267,7 @@ class Database(ABC):
     def _loop_of_caller(self) -> asyncio.AbstractEventLoop | None:
         return None
 
-    def _wait(self, result: Future[T]) -> T:
+    def _wait[T](self, result: Future[T]) -> T:
         return result.result(LOOKUP_S)
 
     def _prepare(self, execute: Callable[[str], object]) -> None:

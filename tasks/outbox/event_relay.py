@@ -23,12 +23,12 @@ import logging
 import math
 import threading
 from collections.abc import Callable, Coroutine, Sequence
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from ...client.administration.remedy import Remedy, add_remedy
 from ...client.blocking.background_loop import background_loop
-from ...client.work.failure_report import describe
-from ...client.work.real_time import monotonic_s
+from ...hosting.failure_report import describe
+from ...hosting.real_time import monotonic_s
 from ...protocol.acl_command import grant
 from ...protocol.errors import ErrorCode, KafkaError
 from ..cluster import QueueCluster
@@ -47,8 +47,6 @@ LOOK_AGAIN_S: Final = 0.25
 SHORTEST_PAUSE_S: Final = 0.08
 """Between two sweeps. It bounds the load on the database, and half of it is the usual delay."""
 PAUSE_PER_IDLE_TIME: Final = 0.1
-
-T = TypeVar("T")
 
 
 class EventRelay:
@@ -212,7 +210,7 @@ class EventRelay:
         add_remedy(error, Remedy(self._cluster().connector, grant("outbox", topic=event.topic)))
         self.report(result, describe(error), logging.ERROR)
 
-    def _wait(self, step: Coroutine[Any, Any, T]) -> T:
+    def _wait[T](self, step: Coroutine[Any, Any, T]) -> T:
         try:
             return wait_for_cluster(step, self._keep_lease, self._stop)
         except BaseException:

@@ -7,7 +7,7 @@ keep their order: event_relay explains why.
 import math
 from typing import Final
 
-from ...client.work.real_time import monotonic_s
+from ...hosting.real_time import monotonic_s
 from .event_store import EventStore
 from .relay import after_us
 

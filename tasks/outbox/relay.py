@@ -30,8 +30,8 @@ from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from ...client.blocking.background_loop import background_loop
-from ...client.work.failure_report import describe
-from ...client.work.real_time import monotonic_s
+from ...hosting.failure_report import describe
+from ...hosting.real_time import monotonic_s
 from ...protocol.errors import KafkaError
 from ..cluster import Overrides, QueueCluster, now_s
 from ..job import InvalidJob, Job
@@ -56,7 +56,7 @@ REST_S: Final = 30
 PURGE_EVERY_S: Final = 60.0
 NO_EFFECT: Final = "DELETE has no effect; check the table's triggers and policies"
 
-Senders = Callable[[float | None], Sender]
+type Senders = Callable[[float | None], Sender]
 """Returns a queue's `Sender` with this time limit in seconds, or with None its own."""
 
 

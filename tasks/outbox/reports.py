@@ -6,9 +6,9 @@ from typing import Final
 
 from ...client.network.retry_log import is_cluster_lost
 from ...client.network.retry_warnings import is_unavailability
-from ...client.work.failure_report import describe
-from ...client.work.real_time import monotonic_s
+from ...hosting.failure_report import describe
 from ...hosting.log_limit import LogLimit
+from ...hosting.real_time import monotonic_s
 from ..cluster import QueueCluster
 from .database import Database
 

@@ -8,7 +8,8 @@ from collections.abc import AsyncGenerator, Callable
 from functools import partial
 from typing import Final
 
-from ...client.work.real_time import monotonic_s
+from ...client.lifecycle.threads import new_thread
+from ...hosting.real_time import monotonic_s
 from .database import APPLICATION_LOOP
 from .event_relay import EventRelay
 from .relay import Relay
@@ -35,8 +36,7 @@ async def in_threads(*functions: Callable[[threading.Event], None]) -> AsyncGene
         APPLICATION_LOOP.set(loop)
         function(stop)
 
-    new_thread = partial(threading.Thread, target=run, name="minikafka sweeper", daemon=True)
-    threads = [new_thread(args=[each]) for each in functions]
+    threads = [new_thread(partial(run, each), "minikafka sweeper") for each in functions]
     try:
         for thread in threads:
             thread.start()

@@ -10,13 +10,12 @@ from collections.abc import Mapping
 from http import HTTPStatus
 from typing import Final
 
-from ...client.work.real_time import monotonic_s
-from ...client.work.runners import Processes
-from ...client.worker import Worker
 from ...hosting.durations import Durations
 from ...hosting.exposition import Family, Page, format_labels
 from ...hosting.http_server import Response
 from ...hosting.page_server import PROMETHEUS_TEXT
+from ...hosting.real_time import monotonic_s
+from ...worker import Processes, Worker
 from ..outbox.backlog import Backlog
 from ..worker.queue_worker import QueueWorker
 

@@ -5,9 +5,8 @@ from typing import Final
 
 from ...client.consumer import GroupProtocol
 from ...client.options.address import ClusterOptions
-from ...client.work.runners import Concurrency, Inline, Processes, Tasks, Threads, slots_of
-from ...client.work.service import STOP_TIMEOUT_S
 from ...hosting.addresses import Address, host_and_port, is_loopback
+from ...worker import STOP_TIMEOUT_S, Concurrency, Inline, Processes, Tasks, Threads, slots_of
 
 MAX_TIMEOUT_S: Final = 7 * 24 * 3600
 

@@ -10,12 +10,10 @@ from typing import Any, NamedTuple
 from ...client.errors import CannotConnect, KafkaError, KafkaTimeout
 from ...client.lifecycle.signals import handling_stop_signals
 from ...client.network.reaching import reach_cluster
-from ...client.work.failure_report import LoggedNote, describe
-from ...client.work.handler import CannotStartHandler
-from ...client.work.service import default_client_id
-from ...client.worker import Worker
 from ...hosting.addresses import Address, format_address
+from ...hosting.failure_report import LoggedNote, describe
 from ...hosting.installation import how_to_install
+from ...worker import CannotStartHandler, Worker, default_client_id
 from ..cluster import QueueCluster
 from ..outbox.backlog import Backlog
 from ..outbox.service import OutboxService

@@ -12,11 +12,10 @@ from typing import Any, cast
 
 from ...client.options.address import is_for_others
 from ...client.options.config_file import group_protocol_in
-from ...client.work.calls import LoadedByChild
-from ...client.work.handler import Handler, may_be_async
-from ...client.work.runners import Concurrency, Processes
+from ...hosting.callables import may_be_async
 from ...hosting.system.terminal import prepare_streams
-from ..cluster import Overrides, QueueCluster
+from ...worker import Concurrency, Handler, LoadedByChild, Processes
+from ..cluster import Overrides, QueueCluster, pass_on_overrides
 from ..outbox.service import OutboxService
 from ..queue import Queue
 from ..worker.queue_worker import QueueWorker, default_concurrency, for_child
@@ -26,13 +25,14 @@ from .serving import Service, serve
 
 log = logging.getLogger("minikafka.worker")
 
-Loader = Callable[[str], object]
+type Loader = Callable[[str], object]
 """Imports a queue or a handler by its name. It is pickled for the children of --processes."""
 
 
 @contextlib.contextmanager
 def using_cluster(options: ServiceOptions) -> Generator[None]:
-    """Let the queues of this process use -b and --client-config, unless they have their own."""
+    """Let queues use -b and --client-config unless they have their own, also in child processes."""
+    pass_on_overrides()
     outer, Overrides.of_command = Overrides.of_command, options.cluster
     try:
         yield
@@ -76,7 +76,6 @@ def loaded_by_child(handler: Handler, load: Loader, name: str, options: ServiceO
 
 
 def _load_in_child(load: Loader, name: str, options: ServiceOptions) -> Handler:
-    Overrides.of_command = options.cluster
     with importing(options):
         found = load(name)
     return for_child(found, found.handle) if isinstance(found, Queue) else cast("Handler", found)

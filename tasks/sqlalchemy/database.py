@@ -16,7 +16,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from functools import partial
 from pathlib import PurePath
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 import sqlalchemy as sa
 from sqlalchemy.util import await_only, greenlet_spawn
@@ -36,8 +36,6 @@ from ..outbox.database import (
 )
 from . import sqlite
 from .uncommitted import Uncommitted
-
-T = TypeVar("T")
 
 _in_use: Final = set[sa.Connection]()
 """The connections in use.
@@ -100,7 +98,7 @@ class AlchemyDatabase(Database):
         if (engine := self._engines.pop(_this_thread(), None)) is not None:
             self._call(engine.pool.dispose)
 
-    def _transact(self, work: Callable[[Execute], T]) -> T:
+    def _transact[T](self, work: Callable[[Execute], T]) -> T:
         """Call `work` in a transaction, at first without the engine's event listeners.
 
         They may need a web request. They are called only if a permission is missing without them.
@@ -117,7 +115,7 @@ class AlchemyDatabase(Database):
                 return result
             raise
 
-    def _in_own_pool(self, work: Callable[[Execute], T], calls_listeners: bool) -> T:
+    def _in_own_pool[T](self, work: Callable[[Execute], T], calls_listeners: bool) -> T:
         if (engine := self._engines.get(_this_thread())) is None:
             pool, dialect, url = (
                 self._engine.pool.recreate(),
@@ -132,7 +130,7 @@ class AlchemyDatabase(Database):
             self._close()
             raise
 
-    def _connect_and_run(
+    def _connect_and_run[T](
         self, engine: sa.Engine, work: Callable[[Execute], T], calls_listeners: bool
     ) -> T:
         self.check_creator()
@@ -171,7 +169,7 @@ class AlchemyDatabase(Database):
             self._engine.dispatch.begin(connection)
         return sends_begin
 
-    def _call(self, function: Callable[[], T]) -> T:
+    def _call[T](self, function: Callable[[], T]) -> T:
         with sqlite.without_forks() if self.vendor == SQLITE else contextlib.nullcontext():
             if not self._engine.dialect.is_async:
                 return function()
@@ -212,7 +210,7 @@ class AlchemyDatabase(Database):
             return asyncio.get_running_loop() if in_greenlet() else None
         return None
 
-    def _wait(self, result: Future[T]) -> T:
+    def _wait[T](self, result: Future[T]) -> T:
         if self._loop_of_caller() is None:
             return super()._wait(result)
         return await_only(asyncio.wait_for(asyncio.wrap_future(result), LOOKUP_S))

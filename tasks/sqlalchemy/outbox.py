@@ -51,15 +51,13 @@ class Outbox:
         bootstrap_servers: str | list[str] | None = None,
         **security: Unpack[SecurityOptions],
     ) -> None:
-        """Add the table to `metadata`, where `create_all` and Alembic find it; nothing connects.
-
-        Raises TypeError for another kind of engine, and ValueError for SQLite in memory.
+        """Add the outbox's table to `metadata`, where `create_all` and Alembic find it.
 
         Args:
             table: The name of the table.
-            bootstrap_servers: The cluster of the events, with the options for TLS and SASL as for
-                a `Queue`. By default, events go to the cluster of the outbox's queues. Without
-                queues, the outbox finds its cluster as a queue would.
+            bootstrap_servers: The cluster to which events are sent. By default, it is the cluster
+                of the outbox's queues, or else the default cluster of a `Queue`. The outbox also
+                takes the options for TLS and SASL.
         """
         if bootstrap_servers is not None:
             parse_servers(bootstrap_servers)
@@ -88,9 +86,9 @@ class Outbox:
     def add(self, session: Session | sa.Connection, jobs: Iterable[Job]) -> None:
         """Insert jobs from `Task.job` in the transaction of a session or connection.
 
-        Several jobs take one statement, and wait for the next sweep of a worker. Raises ValueError
-        for a job of a queue without this outbox, or a set-up in docs/outbox.md#refused-set-ups;
-        TypeError for an async session; and the errors of SQLAlchemy.
+        A single job is sent right after the commit. Several jobs wait until a worker next checks
+        the table, which it does each second. Raises the errors of SQLAlchemy, and ValueError for
+        docs/outbox.md#refused-set-ups.
         """
         if not (rows := [self._row_of(job) for job in jobs]):
             return
@@ -106,10 +104,7 @@ class Outbox:
             self._send_afterwards(connection, row["queue"], Entry(key, len(row["envelope"])))
 
     async def aadd(self, session: "AsyncSession | AsyncConnection", jobs: Iterable[Job]) -> None:
-        """Insert jobs in the transaction of an async session or connection, as `add` does.
-
-        Raises TypeError for a synchronous one.
-        """
+        """Do the same as `add`, with an async session or connection."""
         await async_session(session, "enqueue").run_sync(self.add, jobs)
 
     def publish(
@@ -122,15 +117,15 @@ class Outbox:
     ) -> str:
         """Flush a session, insert an event in its transaction, and return the event's id.
 
-        The record reaches its topic if and only if the transaction commits, at least once; see
-        docs/outbox.md#events.
-
-        Raises TypeError unless key, value and the values of headers are bytes or None; ValueError
-        for an invalid topic name, a header `id`, or more than 1 MB; and the errors of `add`.
+        The record reaches its topic at least once if the transaction commits, and never otherwise;
+        see docs/outbox.md#events. Raises TypeError or ValueError for an invalid event, and the
+        errors of `add`.
         """
         new = self._service.new_event(topic, value, key, headers)
         self._destination()
         connection = self._sessions.connection_of(session, "publish")
+        if self._database.vendor == SQLITE:
+            sqlite.prepare_for_events(connection)
         flush(session)
         self._insert_rows(connection, [new.row()])
         if Overrides.for_all is not None:
@@ -145,10 +140,7 @@ class Outbox:
         key: bytes | None = None,
         headers: Headers | None = None,
     ) -> str:
-        """Insert an event in the transaction of an async session or connection; return its id.
-
-        See `publish` for the details. Raises TypeError for a synchronous session.
-        """
+        """Do the same as `publish`, with an async session or connection."""
         actual = async_session(session, "publish")
         return await actual.run_sync(self.publish, topic, value, key, headers)
 

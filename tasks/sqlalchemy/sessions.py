@@ -20,7 +20,7 @@ _IDENTITY: Final = {
 }
 """Queries that identify a database, for engines whose URL does not name it."""
 
-Bind = sa.Engine | sa.Connection
+type Bind = sa.Engine | sa.Connection
 
 
 class Sessions:

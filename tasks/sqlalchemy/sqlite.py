@@ -1,10 +1,17 @@
-"""Guards against three traps of SQLite: memory, savepoints and forks."""
+"""Guards against four traps of SQLite: memory, savepoints, deferred transactions and forks.
+
+A *deferred* transaction asks for the write lock only at its first write. If it has read before, and
+another writer has the lock, it fails at once with "database is locked". The relay of events is such
+a writer. sqlite3's legacy mode is safe, because it sends BEGIN only before the first write.
+"""
 
 import contextlib
 import os
+import re
 import sqlite3
 import threading
 from typing import Any, Final
+from weakref import WeakSet
 
 import sqlalchemy as sa
 from sqlalchemy import event
@@ -17,6 +24,11 @@ _locks: Final[dict[int, threading.RLock]] = {}
 """For each process id, the lock that makes a fork wait for the outbox's transactions."""
 _databases: Final = set[str | None]()
 """The files that have an outbox."""
+_with_events: Final = set[str | None]()
+"""Those in which this process has published an event."""
+_deferred: Final = WeakSet[sa.Connection]()
+"""The connections on which the application has begun a deferred transaction."""
+_OPENING: Final = re.compile(r"\s*(?:(BEGIN)(\s+(?:IMMEDIATE|EXCLUSIVE))?|SAVEPOINT)\b", re.I)
 
 
 def prepare(engine: sa.Engine) -> None:
@@ -30,9 +42,20 @@ def prepare(engine: sa.Engine) -> None:
         )
     _databases.add(name)
     # A session may have any engine of the database.
-    listener = sa.Engine, "before_cursor_execute", _begin_before_savepoint
+    listener = sa.Engine, "before_cursor_execute", _watch_transactions
     if not event.contains(*listener):
         event.listen(*listener)
+
+
+def prepare_for_events(connection: sa.Connection) -> None:
+    """Raise ValueError if the connection's transactions are deferred."""
+    if connection in _deferred or _autocommit_of(connection.connection.driver_connection) is False:
+        raise ValueError(
+            "events on SQLite need transactions that start with BEGIN IMMEDIATE, or the relay can "
+            'make them fail with "database is locked": send that in your listener of "begin", and '
+            "leave out the argument autocommit=False"
+        )
+    _with_events.add(connection.engine.url.database)
 
 
 def without_forks() -> contextlib.AbstractContextManager[object]:
@@ -40,31 +63,37 @@ def without_forks() -> contextlib.AbstractContextManager[object]:
     return _lock()
 
 
-def _begin_before_savepoint(
-    connection: sa.Connection, cursor: Any, statement: str, *_: object
-) -> None:
+def _watch_transactions(connection: sa.Connection, cursor: Any, statement: str, *_: object) -> None:
+    """Note a deferred BEGIN, and add the one that a SAVEPOINT may lack."""
+    if connection.dialect.name != "sqlite" or connection.engine.url.database not in _databases:
+        return
+    if opening := _OPENING.match(statement):
+        is_begin, takes_lock = opening.groups()
+        if is_begin:
+            (_deferred.discard if takes_lock else _deferred.add)(connection)
+        else:
+            _begin_before_savepoint(connection, cursor)
+
+
+def _begin_before_savepoint(connection: sa.Connection, cursor: Any) -> None:
     """Send BEGIN before a SAVEPOINT that has no transaction, as sqlite3's legacy mode does not.
 
     The savepoint would then be the whole transaction. Its RELEASE would commit a job that a later
     rollback has to undo.
     """
-    if connection.dialect.name != "sqlite" or connection.engine.url.database not in _databases:
-        return
     driver: Any = connection.connection.driver_connection
-    is_savepoint = statement.lstrip()[:9].upper() == "SAVEPOINT"
-    if is_savepoint and not getattr(driver, "in_transaction", True) and not _autocommits(driver):
-        cursor.execute(f"BEGIN {driver.isolation_level}")
+    if getattr(driver, "in_transaction", True):
+        return
+    if _autocommit_of(driver) is not True and (mode := driver.isolation_level) is not None:
+        has_events = connection.engine.url.database in _with_events
+        cursor.execute(f"BEGIN {'IMMEDIATE' if has_events and mode != 'EXCLUSIVE' else mode}")
 
 
-def _autocommits(driver: Any) -> bool:
-    """Return whether a SQLite connection is in autocommit mode, set in either of two ways.
-
-    aiosqlite does not expose the attribute `autocommit` of its connection.
-    """
+def _autocommit_of(driver: Any) -> object:
+    """Return the attribute `autocommit` of a SQLite connection, which aiosqlite does not expose."""
     with contextlib.suppress(sqlite3.ProgrammingError):  # The connection is for another thread.
-        if getattr(getattr(driver, "_conn", driver), "autocommit", None) is True:
-            return True
-    return driver.isolation_level is None
+        return getattr(getattr(driver, "_conn", driver), "autocommit", None)
+    return None
 
 
 def _lock() -> threading.RLock:

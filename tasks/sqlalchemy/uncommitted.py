@@ -11,7 +11,7 @@ import sqlalchemy as sa
 from sqlalchemy import event
 from sqlalchemy.orm import Session, SessionTransaction
 
-_Rows = set[tuple[sa.RootTransaction, str]]
+type _Rows = set[tuple[sa.RootTransaction, str]]
 """The transaction of a connection, and the topic of rows in it."""
 
 

@@ -1,4 +1,4 @@
-"""The worker of a queue: what it adds to the client's `Worker`.
+"""The worker of a queue: what it adds to the `Worker` for any topic.
 
 queue_worker     QueueWorker, which puts the parts together
 job_policy       what a queue changes in the decisions of a worker

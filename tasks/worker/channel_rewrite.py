@@ -16,11 +16,11 @@ from ...client.delay.steps import CHANNEL, STEP_COUNT
 from ...client.network.network import Network
 from ...client.network.requests import EARLIEST, list_offsets
 from ...client.reading import Reader, Scan
-from ...client.work.deleting import see_topic
-from ...client.work.real_time import monotonic_s
+from ...hosting.real_time import monotonic_s
 from ...protocol.envelope import id_in
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
+from ...worker import see_topic
 from ..channel import TIMEOUT_MS, QueueChannel, send_instructions
 from ..cluster import QueueCluster
 from ..formats.names import owned_by

@@ -30,8 +30,7 @@ from collections.abc import Callable, Collection, Iterable
 from itertools import chain
 from typing import Final
 
-from ...client.work.in_flight import Work
-from ...client.work.shares.in_flight import SharesInFlight, ShareWork
+from ...worker import SharesInFlight, ShareWork, Work
 
 AHEAD_S: Final = 0.05
 MAX_AHEAD: Final = 200

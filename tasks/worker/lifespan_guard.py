@@ -1,20 +1,22 @@
 """What a worker does when the lifespan of its queue, which has the tasks' resources, ends early.
 
 It starts no job until the lifespan is open again. A running job that fails may only have lacked its
-resources, so it runs again without using an attempt; `LifespanState.outcome_of` has that rule.
+resources, so it runs again without using an attempt; tasks/interrupted_jobs has that rule.
 
 A job that always ends the lifespan returns together with the jobs that it has interrupted, and
 could use up their attempts along with its own. So in a share group, the last call of such a job
 runs alone, like that of a job that may crash its worker (see quarantine).
 """
 
+import logging
 from typing import Any
 
-from ...client.work.dispatcher import Dispatcher, log
-from ...client.work.failure_report import describe
-from ...client.work.in_flight import Work
-from ...client.work.lifespan_state import LifespanEnded, LifespanState, LifespanWatch, take_state
+from ...hosting.failure_report import describe
+from ...worker import Dispatcher, LifespanState, LifespanWatch, Work
 from ..formats.attempts import was_postponed
+from ..interrupted_jobs import LifespanEnded, outcome_of
+
+log = logging.getLogger("minikafka.client.worker")
 
 
 class LifespanGuard:
@@ -41,9 +43,9 @@ class LifespanGuard:
 
     def outcome_of(self, work: Work, error: BaseException) -> BaseException:
         """Return LifespanEnded if a job's failure uses no attempt, and otherwise `error`."""
-        state = take_state(error) or self.watch.state
+        state = self.watch.take_state(error)
         is_repeat = was_postponed(work.record, work.failures + 1)
-        outcome = state.outcome_of(error, work.began_s, is_repeat=is_repeat)
+        outcome = outcome_of(error, state, work.began_s, is_repeat=is_repeat)
         if is_excused := isinstance(outcome, LifespanEnded):
             log.warning("%s: will run again, and has used no attempt: %s", work, describe(outcome))
         work.must_run_alone = is_excused and self._needs_isolation(work)

@@ -17,10 +17,8 @@ from collections.abc import Collection
 from typing import Any, Final, Protocol
 from weakref import WeakKeyDictionary
 
-from ...client.work.dispatcher import Dispatcher
-from ...client.work.in_flight import Work
-from ...client.work.real_time import monotonic_s
-from ...client.work.shares.in_flight import ShareWork
+from ...hosting.real_time import monotonic_s
+from ...worker import Dispatcher, ShareWork, Work
 from .jobs_in_flight import JobsInFlight
 
 CHECK_EVERY_S: Final = 0.05

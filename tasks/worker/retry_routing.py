@@ -18,8 +18,8 @@ from typing import Final
 
 from ...client.delay.steps import DelayedRecord
 from ...client.record import ConsumerRecord
-from ...client.work.real_time import monotonic_s
-from ...client.work.shares.group import DEFAULT_WINDOW
+from ...client.share.group_setup import DEFAULT_WINDOW
+from ...hosting.real_time import monotonic_s
 from ...protocol.errors import KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ..formats.attempts import is_repeat
@@ -33,7 +33,7 @@ It is short, so that a leader that is down does not hold up the retries of other
 """
 WAIT_S: Final = 4
 
-ByPartition = Mapping[TopicPartition, Progress]
+type ByPartition = Mapping[TopicPartition, Progress]
 
 
 def partitions_with_room(before: ByPartition, now: ByPartition, window: int) -> list[int]:

@@ -4,9 +4,7 @@ from collections.abc import Callable
 from random import SystemRandom
 from typing import Final
 
-from ...client.work.handler import Decision, NotCalled
-from ...client.work.pauses import Backoff
-from ...client.work.retries import Tries
+from ...worker import Backoff, Decision, NotCalled, Tries
 from ..limits import Limits
 
 UNKNOWN: Final = Limits(max_attempts=30, retry_backoff_s=0.5, retry_backoff_max_s=7200.0)

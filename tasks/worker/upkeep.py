@@ -25,20 +25,17 @@ from ...client.administration.share_offsets import ShareOffset
 from ...client.administration.side_topics import SideTopic, configs_of, ensure_topic, set_config
 from ...client.group.coordinator import Coordinator
 from ...client.network.network import ANY_NODE
-from ...client.work.deleting import see_topic
-from ...client.work.shares.group import (
+from ...client.share.group_setup import (
     COPY,
     DEAD_LETTER_VERSION,
     LIMIT,
     WINDOW,
     writes_dead_letters,
 )
-from ...client.work.statistics import WorkStatistics
-from ...client.work.supervisor import SideTask, Supervisor
-from ...hosting.shell_command import shell_command
 from ...protocol.errors import ErrorCode, KafkaError
 from ...protocol.topic_partition import TopicPartition
 from ...transport.errors import UnsupportedByCluster
+from ...worker import SideTask, Supervisor, WorkStatistics, see_topic
 from ..progress import Progress, group_kind, progress_in, progress_of
 from ..queue import Queue
 from .receipt_writer import receipt_topic
@@ -197,8 +194,7 @@ class Upkeep(AdminClient):
             raise KafkaError.of(
                 ErrorCode.NON_EMPTY_GROUP,
                 f"{old}, and {count} jobs that it has finished behind unfinished ones would run "
-                f"again: run such a worker once more, or accept that with "
-                f"`{shell_command('minikafka group delete', self._group)}`",
+                "again: run such a worker once more, until it has finished the older jobs too",
             )
         try:
             await self.delete_groups([self._group])

@@ -178,7 +178,7 @@ class GroupTimers(asyncio.AbstractEventLoop):
         return self._timers[0][0] if self._timers else None
 
 
-async def wait_for_writes(context: "NodeContext") -> None:
+async def wait_for_writes(context: NodeContext) -> None:
     """Wait until the groups are loaded, and their changes and dead letters are replicated."""
 
     def is_idle() -> bool:

@@ -59,12 +59,12 @@ class TestedNode(Node):
         return self.parts.server
 
     @property
-    def groups(self) -> "GroupCoordinator | None":
+    def groups(self) -> GroupCoordinator | None:
         """The group coordinator, once it was needed."""
         return self.parts.coordinators.groups.running
 
     @property
-    def transactions(self) -> "TransactionCoordinator | None":
+    def transactions(self) -> TransactionCoordinator | None:
         """The transaction coordinator, once it was needed."""
         return self.parts.coordinators.transactions.running
 

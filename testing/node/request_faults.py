@@ -48,7 +48,7 @@ class Request(NamedTuple):
     exchange: Exchange
     message: Any
     context: Context
-    hooks: "FaultHooks"
+    hooks: FaultHooks
 
     def handle(self) -> None:
         """Handle the request as if there were no faults, at any time."""

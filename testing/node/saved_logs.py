@@ -32,7 +32,7 @@ DIRECTORY: Final = "snapshots"
 DESCRIPTION: Final = "snapshot.json"
 
 
-def save_log(partition: "Partition", snapshot: str) -> None:
+def save_log(partition: Partition, snapshot: str) -> None:
     """Save a log with its leader epochs, its topic id, and the producers of open transactions."""
     log = partition.log
     if not log.log_end_offset:
@@ -59,7 +59,7 @@ def save_log(partition: "Partition", snapshot: str) -> None:
     )
 
 
-def describe_offsets(partition: "Partition") -> tuple[int, int, int, int]:
+def describe_offsets(partition: Partition) -> tuple[int, int, int, int]:
     """Return the offsets with which the log is opened again."""
     log = partition.log
     return (

@@ -149,7 +149,7 @@ async def restore(node: TestedNode, body: dict[str, Any], name: str) -> dict[str
         node.timers.set_ahead(saved["ahead_s"])
         epoch = node.server.context.controller.end_offset  # Larger than any leader epoch so far.
         records = list(_restored_records(saved, name, epoch))
-        offset = await _submit(node, partial(_restore, node, records))
+        offset = await _submit(node, partial(_restore, records))
     return {"offset": offset}
 
 
@@ -193,10 +193,9 @@ def _delete_all(
     return CommandResult([*records, *users.removing_records(image, node.config)])
 
 
-def _restore(node: TestedNode, records: list[MetadataRecord], image: Image) -> CommandResult:
+def _restore(records: list[MetadataRecord], image: Image) -> CommandResult:
     """Return the records of a snapshot, which may be from a broker with a later storage format."""
-    voters = node.server.context.controller.voters
-    return with_needed_format(CommandResult(records), image, node.config.node_id, voters)
+    return with_needed_format(CommandResult(records), image)
 
 
 def _restored_records(saved: dict[str, Any], name: str, epoch: int) -> Iterator[MetadataRecord]:

@@ -2,7 +2,7 @@
 
 `make clients` runs every client against every fault and writes docs/client-behaviour.md.
 
-mistakes         four common mistakes with each Python client, for docs/client-reference.md#defaults
+mistakes         six common mistakes with each Python client, for docs/client-reference.md#defaults
 scenarios        the faults, and what a program does meanwhile
 programs         starts a small program for each client library
 python_clients   the programs for confluent-kafka, aiokafka and kafka-python

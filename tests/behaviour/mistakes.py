@@ -1,9 +1,12 @@
-"""Four common mistakes of a first program, and what the defaults of each Python client do then."""
+"""Six common mistakes of a first program, and what the defaults of each Python client do then."""
 
 import asyncio
+import contextlib
 import subprocess
 import sys
-from collections.abc import Callable, Coroutine, Mapping
+import threading
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
 from minikafka import AdminClient, Producer
@@ -21,6 +24,7 @@ CLIENTS: Final = {
 }
 """The adapter of each client."""
 POLL_MS: Final = 100
+POOLED_RECORDS: Final = 3
 
 CARELESS_SCRIPTS: Final = {
     "minikafka": """
@@ -58,10 +62,59 @@ async def close_during_a_record(broker: Broker, client: Library, topic: str) -> 
     broker.produce(topic, b"interrupted")
     async with client.new_consumer(topic, group_id=topic, auto_offset_reset="earliest") as consumer:
         record = await consumer.get_one()
+    return "**skips it**" if await committed(broker, topic) > record.offset else "gets it again"
+
+
+async def commit_after_ctrl_c(broker: Broker, client: Library, topic: str) -> str:
+    """Get a record, ignore the KeyboardInterrupt during its work, commit and close."""
+    broker.produce(topic, b"interrupted")
+    async with client.new_consumer(topic, group_id=topic, auto_offset_reset="earliest") as consumer:
+        with contextlib.suppress(KeyboardInterrupt):
+            await consumer.get_one()
+            raise KeyboardInterrupt
+        is_refused = await refuses(consumer.commit())
+    if await committed(broker, topic):
+        return "**skips it**"
+    return "fails, and gets it again" if is_refused else "gets it again"
+
+
+async def stop_with_a_busy_pool(broker: Broker, client: Library, topic: str) -> str:
+    """Submit records to a pool of threads, and close the consumer before any job has finished."""
+    for _ in range(POOLED_RECORDS):
+        broker.produce(topic, b"waiting")
+    consumer = client.new_consumer(topic, group_id=topic, auto_offset_reset="earliest")
+    may_finish = threading.Event()
+
+    async def submit_all() -> None:
+        for _ in range(POOLED_RECORDS):
+            await consumer.get_one()
+            pool.submit(may_finish.wait, DEADLINE_S)
+
+    with ThreadPoolExecutor(1) as pool:
+        async with consumer:
+            is_refused = await refuses(submit_all())
+        may_finish.set()
+    if await committed(broker, topic):
+        return "**skips them**"
+    return "fails, and gets them again" if is_refused else "gets them again"
+
+
+async def refuses(call: Awaitable[None]) -> bool:
+    """Return whether the call raises an error that asks for acknowledgements."""
+    try:
+        await call
+    except RuntimeError as error:
+        if "acknowledge" not in str(error):
+            raise
+        return True
+    return False
+
+
+async def committed(broker: Broker, group: str) -> int:
+    """Return the committed offset in the group's only partition, or 0."""
     async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
-        committed = await admin.list_group_offsets(topic)
-    is_skipped = any(each.offset > record.offset for each in committed.values())
-    return "**skips it**" if is_skipped else "gets it again"
+        offsets = await admin.list_group_offsets(group)
+    return max((each.offset for each in offsets.values()), default=0)
 
 
 async def start_a_group_late(broker: Broker, client: Library, topic: str) -> str:
@@ -98,6 +151,8 @@ async def ignore_a_refusal(broker: Broker, client: Library, topic: str) -> str:
 
 MISTAKES: Final[Mapping[str, Callable[[Broker, Library, str], Coroutine[Any, Any, str]]]] = {
     "a group whose consumer was interrupted in a record, and then closed": close_during_a_record,
+    "the same, with a `commit()` after the program has caught Ctrl-C": commit_after_ctrl_c,
+    "a group whose consumer was closed while records waited in a pool": stop_with_a_busy_pool,
     "a new group, in a topic that has records already": start_a_group_late,
     "a consumer, in a topic with the records of an aborted transaction": read_after_an_abort,
     "a script that never checks its records, which the broker refuses": ignore_a_refusal,

@@ -27,7 +27,9 @@ async def produce(client: Library, topic: str) -> None:
 
 async def consume(client: Library, topic: str, group: str, work_s: str) -> None:
     """Read and commit both records, and take some time for the second one."""
-    consumer = client.new_consumer(topic, group_id=group, auto_offset_reset="earliest")
+    consumer = client.new_consumer(
+        topic, group_id=group, auto_offset_reset="earliest", enable_auto_commit=True
+    )
     await consumer.start()
     for wanted in (FIRST, SECOND):
         while (await consumer.get_one()).value != wanted:

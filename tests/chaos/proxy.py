@@ -39,8 +39,8 @@ from ..support.waiting import DEADLINE_S
 CHUNK_BYTES: Final = 65_536
 MAX_CHUNKS: Final = 64
 """How many chunks of one direction may be under way, before the sender has to wait."""
-Address = tuple[str, int]
-Pair = tuple[int, int]
+type Address = tuple[str, int]
+type Pair = tuple[int, int]
 
 
 @dataclass

@@ -28,8 +28,8 @@ from minikafka import (
     ShareConsumer,
     Worker,
 )
-from minikafka.client.work.clock import REAL_CLOCK
-from minikafka.client.work.runners import Concurrency
+from minikafka.hosting.clock import REAL_CLOCK
+from minikafka.worker.runners import Concurrency
 
 GROUP = "the killed"
 DEAD_LETTER_TOPIC = "dlq.the-killed"

@@ -15,7 +15,7 @@ from random import Random
 from typing import Any
 
 from minikafka import AdminClient, Consumer, ConsumerRecord, NewTopic, Producer, Tasks, Worker
-from minikafka.client.work.partitions.finished import decode
+from minikafka.worker.partitions.finished import decode_finished
 
 from ..support.waiting import DEADLINE_S
 
@@ -24,7 +24,7 @@ STOP_TIMEOUT_S = 1.0
 SHORT_S, LONG_S, TOO_LONG_S = 0.002, 0.5, 1.5
 JOBS_OF_A_STEP = 100
 
-Job = tuple[int, int]
+type Job = tuple[int, int]
 """Partition and offset."""
 
 
@@ -106,7 +106,7 @@ class Scaling:
         length = len(self._lines())
         for (_, partition), commit in offsets.items():
             done = set(range(commit.offset))
-            if finished := decode(commit, self._topic, partition):
+            if finished := decode_finished(commit, self._topic, partition):
                 done.update(*(range(first, last + 1) for _, first, last in finished.spans))
                 done.difference_update(finished.unfinished)
             for offset in done:

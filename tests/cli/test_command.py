@@ -37,7 +37,7 @@ def test_a_signal_cancels_the_work_and_a_second_one_does_not_stop_its_clean_up(
     assert events == ["cancelled", "cleaned up"]
 
 
-WORKER = "client.work.dispatcher client.work.handler tasks.queue tasks.worker"
+WORKER = "worker.dispatcher worker.handler tasks.queue tasks.worker"
 
 
 @pytest.mark.slow

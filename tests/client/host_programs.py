@@ -51,7 +51,7 @@ class Committing(RebalanceListener):
         self._consumer.commit()
 
 
-def process(event: Callable[[], object] = lambda: None, consumer: Any = None) -> None:
+def process(event: Callable[[], object] = lambda: None, consumer: Any = None) -> list[Any]:
     """Read all records with a consumer that is never closed; the event comes in their middle."""
     consumer = consumer or sync.Consumer(**CONSUMER).start()
     consumer.subscribe([INPUT], listener=Committing(consumer))
@@ -60,12 +60,12 @@ def process(event: Callable[[], object] = lambda: None, consumer: Any = None) ->
         send_one()
         if record.offset == FAILS_AT:
             event()
+    return records
 
 
 def process_and_commit(consumer: Any = None) -> None:
     consumer = consumer or sync.Consumer(**CONSUMER).start()
-    process(consumer=consumer)
-    consumer.commit()
+    consumer.commit(process(consumer=consumer))
 
 
 @functools.cache
@@ -130,6 +130,21 @@ def script_handles_sigterm() -> None:
 
     previous = signal.signal(signal.SIGTERM, stop)
     process(wait_for_signal)
+
+
+def script_ends_before_sigterm() -> None:
+    """The signal comes while the exit closes the consumer, as at the end of a pool."""
+
+    class Terminating(RebalanceListener):
+        def on_partitions_revoked(self, revoked: Any) -> None:
+            os.kill(os.getpid(), signal.SIGTERM)
+            threading.Event().wait(0.5)  # The process must outlast this.
+
+    send()
+    consumer = sync.Consumer(**CONSUMER).start()
+    consumer.subscribe([INPUT], listener=Terminating())
+    (records,) = consumer.getmany(60_000).values()
+    consumer.acknowledge(records)
 
 
 def script_holds_a_lock() -> None:
@@ -276,7 +291,9 @@ def asyncio_cancels_all_tasks() -> None:
 
 async def process_and_wait() -> None:
     producer = minikafka.Producer(**PRODUCER)
-    async for record in await minikafka.Consumer(INPUT, **CONSUMER).start():
+    async for record in await minikafka.Consumer(
+        INPUT, **CONSUMER, max_unacknowledged=COUNT
+    ).start():
         await send_async(producer, 1)
         if record.offset == FAILS_AT:
             print("ready", flush=True)

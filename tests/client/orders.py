@@ -1,14 +1,16 @@
 """A topic with numbered records and its group, in the cluster of the fixture `servers`."""
 
+import asyncio
+import inspect
 import uuid
 
 import pytest
 
-from minikafka import NewTopic, sync
+from minikafka import Consumer, NewTopic, sync
 
 from ..support.waiting import DEADLINE_MS
 
-WARNING = "because the program has not confirmed them"
+WARNING = "because the program has not acknowledged"
 
 
 @pytest.fixture
@@ -41,3 +43,49 @@ class Orders:
 def orders(servers):
     with sync.AdminClient(bootstrap_servers=servers) as admin:
         yield Orders(servers, admin)
+
+
+class Driven:
+    """An asyncio consumer behind the methods of a blocking one, so that one test covers both."""
+
+    def __init__(self, runner: asyncio.Runner, wrapped) -> None:
+        self._runner, self._wrapped = runner, wrapped
+
+    def __getattr__(self, name: str):
+        def call(*args, **kwargs):
+            result = getattr(self._wrapped, name)(*args, **kwargs)
+            if inspect.isawaitable(result):
+                return self._runner.get_loop().run_until_complete(result)
+            return Driven(self._runner, result) if hasattr(result, "__anext__") else result
+
+        return call
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *error) -> None:
+        self.__getattr__("__aexit__")(*error)
+
+    def __iter__(self):
+        return self.__getattr__("__aiter__")() if hasattr(self._wrapped, "start") else self
+
+    def __next__(self):
+        try:
+            return self.__getattr__("__anext__")()
+        except StopAsyncIteration:
+            raise StopIteration from None
+
+
+@pytest.fixture(params=["blocking", "asyncio"])
+def new(request, orders):
+    """Creates a consumer of the orders, with numbers as values."""
+    with asyncio.Runner() as runner:
+
+        def create(**options):
+            options = orders.options | {"value_deserializer": int} | options
+            if request.param == "blocking":
+                return sync.Consumer(orders.name, **options)
+            return Driven(runner, Consumer(orders.name, **options))
+
+        yield create

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from minikafka import AdminClient, Consumer, NewTopic, Producer, ShareConsumer, TopicPartition
+from minikafka import AdminClient, Consumer, NewTopic, Producer, ShareConsumer, TopicPartition, sync
 
 
 class Topic:
@@ -29,13 +29,13 @@ class Topic:
                 await producer.send(self.name, value, partition=partition)
 
     def consumer(self, kind: str, **options: Any) -> Any:
-        """Return a consumer of this kind of group, or with "assign" or "no group"."""
-        options |= {"bootstrap_servers": self.servers, "allow_auto_create_topics": False}
-        options["group_id"] = None if kind == "no group" else self.name
+        """`kind` is that of the group, or "assign", "assign alone" or "no group"."""
+        options |= {"bootstrap_servers": self.servers}
+        options["group_id"] = None if kind in ("no group", "assign alone") else self.name
         if kind == "share":
             return ShareConsumer(self.name, **options)
         options = {"auto_offset_reset": "earliest", "enable_auto_commit": False} | options
-        if kind == "assign":
+        if kind.startswith("assign"):
             consumer = Consumer(**options)
             consumer.assign([self.first])
             return consumer
@@ -47,6 +47,13 @@ class Topic:
     async def committed(self) -> int | None:
         found = await self.admin.list_group_offsets(self.name)
         return found[self.first].offset if self.first in found else None
+
+
+def expel(topic: Topic) -> None:
+    """Remove all members, as their session timeout does; this blocks the event loop."""
+    with sync.AdminClient(bootstrap_servers=topic.servers) as admin:
+        members = admin.describe_groups([topic.name])[topic.name].members
+        admin.remove_group_members(topic.name, member_ids=[each.member_id for each in members])
 
 
 @pytest.fixture

@@ -144,8 +144,9 @@ class ScriptedGroup:
             topics = [
                 OffsetFetchResponseTopics(
                     name=topic.name,
+                    topic_id=topic.topic_id,
                     partitions=[
-                        OffsetFetchResponsePartitions(**self._committed(topic.name, index))
+                        OffsetFetchResponsePartitions(**self._committed(topic.name or "t", index))
                         for index in topic.partition_indexes
                     ],
                 )

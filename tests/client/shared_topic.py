@@ -41,7 +41,7 @@ class Queue:
     async def rest(self) -> list[tuple[int, int]]:
         """Return number and delivery count of all that a new member gets from partition 0."""
         await self.write(range(-1, 0))
-        async with self.member() as member:
+        async with self.member(acknowledgement_mode="implicit") as member:
             records = await take(member, 1)
             while records[-1].value != b"-1":
                 records += await take(member, 1)

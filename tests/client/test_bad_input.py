@@ -48,7 +48,7 @@ TIMEOUT_MS = 100
 DELIVERY_MS = 250
 TWO_GIB = b"\x7f\xff\xff\xff"
 
-Client = Producer | Consumer | AdminClient
+type Client = Producer | Consumer | AdminClient
 
 
 def clients_of(bootstrap: str, *topics: str) -> list[Client]:
@@ -72,7 +72,7 @@ def producer_of(bootstrap: str, **options: Any) -> Producer:
     return Producer(bootstrap_servers=bootstrap, **impatient | options)
 
 
-Talk = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
+type Talk = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 
 @asynccontextmanager
@@ -265,8 +265,9 @@ async def test_an_error_names_an_unknown_topic_and_the_remedy(tmp_path, monkeypa
                 with pytest.raises(KafkaError, match=sentence) as caught:
                     await producer.send("nowhere", b"v")
                 assert caught.value.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-            with pytest.raises(KafkaError, match=sentence):
-                await Consumer("nowhere", bootstrap_servers=node.bootstrap_servers).start()
+            async with Consumer(bootstrap_servers=node.bootstrap_servers) as consumer:
+                with pytest.raises(KafkaError, match=sentence):
+                    await consumer.partitions_for_topic("nowhere")
             async with AdminClient(bootstrap_servers=node.bootstrap_servers) as admin:
                 for question in (
                     admin.describe_topics(["nowhere"]),

@@ -47,7 +47,7 @@ NAME = TopicPartition(TOPIC, 0)
 COUNT = 4
 
 
-Scene = Callable[[Interruption], Awaitable[None]]
+type Scene = Callable[[Interruption], Awaitable[None]]
 SCENES: dict[str, Scene] = {}
 
 
@@ -195,6 +195,7 @@ def member(cut: Interruption) -> Consumer:
         **cut.options,
         group_id=cut.name,
         group_instance_id="only",
+        enable_auto_commit=True,
         auto_offset_reset="earliest",
         fetch_max_wait_ms=5,
     )
@@ -265,7 +266,7 @@ async def read(cut: Interruption, call: Any) -> None:
 )
 async def ask(cut: Interruption, call: Any) -> None:
     async with Consumer(
-        **cut.options, group_id=cut.name, auto_offset_reset="earliest", fetch_max_wait_ms=5
+        **cut.options, group_id=cut.name, enable_auto_commit=True, fetch_max_wait_ms=5
     ) as consumer:
         consumer.assign([NAME])
         await cut.run(call(consumer))

@@ -10,16 +10,15 @@ import pytest
 from minikafka import (
     AdminClient,
     Consumer,
-    KafkaError,
     NewTopic,
     Producer,
     RebalanceListener,
     TopicPartition,
 )
-from minikafka.client.consumer import reset_time
+from minikafka.client.consume.arguments import reset_time
 from minikafka.client.errors import ClientNotRunning, DeserializationError, KafkaTimeout, NoOffset
 from minikafka.client.options.config import options_of
-from minikafka.protocol.errors import ErrorCode, InvalidRecord
+from minikafka.protocol.errors import InvalidRecord
 from minikafka.testing.broker import Broker
 
 COUNT = 300
@@ -240,15 +239,6 @@ async def test_a_failed_deserializer_loses_no_records(shared_broker, topic):
         assert await take(consumer, 2) == [6, 7]
 
 
-async def test_a_missing_topic_is_an_error(scripted, cluster):
-    cluster.topic_error = int(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    with pytest.raises(KafkaError, match="no topic 'nowhere'") as caught:
-        await consumer_of(
-            scripted, "nowhere", allow_auto_create_topics=False, default_api_timeout_ms=500
-        ).start()
-    assert caught.value.code is ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-
-
 async def test_use_before_start_or_after_close_is_an_error(shared_broker, topic):
     consumer = consumer_of(shared_broker, topic)
     with pytest.raises(ClientNotRunning, match="not been started"):
@@ -378,6 +368,7 @@ async def test_a_consumer_seeks_to_a_time(shared_broker, reset, is_member, caplo
         shared_broker.produce(topic, "v", partition=partition, timestamp_ms=time_ms + offset_ms)
     first, second = TopicPartition(topic, 0), TopicPartition(topic, 1)
     options = {"group_id": topic if is_member else None, "auto_offset_reset": reset}
+    options["enable_auto_commit"] = True
     async with consumer_of(shared_broker, topic, **options) as consumer:
         await consumer.seek_to_time(time)
         assert [(await consumer.getone())[1:3] for _ in range(2)] == [(0, 1), (0, 2)]
@@ -389,6 +380,11 @@ async def test_a_consumer_seeks_to_a_time(shared_broker, reset, is_member, caplo
         assert (found[first].offset, found[second]) == (1, None)
         with pytest.raises(ValueError, match="has no time zone"):
             await consumer.seek_to_time(time.replace(tzinfo=None))
+        with pytest.raises(ValueError, match="looks like seconds"):
+            await consumer.seek_to_time(time_ms // 1000)
+        with pytest.raises(ValueError, match="looks like seconds"):
+            await consumer.offsets_for_times({first: time_ms // 1000})
+        assert await consumer.offsets_for_times({first: datetime(1970, 2, 1, tzinfo=time.tzinfo)})
         with pytest.raises(TypeError, match="must be a datetime"):
             await consumer.offsets_for_times({first: "yesterday"})
         with pytest.raises(TypeError, match="seek_to_time"):

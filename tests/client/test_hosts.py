@@ -53,6 +53,7 @@ TABLE = [
     Row("script", "own handler of SIGTERM", "script_handles_sigterm", SIGTERM),
     Row("script", "SIGTERM in C, after close", "script_computes", SIGTERM, -SIGTERM),
     Row("script", "SIGTERM, holding a lock", "script_holds_a_lock", None, -SIGTERM),
+    Row("script", "SIGTERM at exit", "script_ends_before_sigterm", None, -SIGTERM, COUNT, COUNT),
     Row("script", "Ctrl-C in a future", "script_leaves_a_future_locked"),
     Row("script", "atexit", "script_sends_at_exit"),
     Row("thread", "exception", "thread_fails", delivered=SOME),
@@ -137,10 +138,10 @@ class Host:
         cells = [
             "from host_programs import *",
             "consumer = sync.Consumer(INPUT, **CONSUMER).start(); records = iter(consumer)",
-            "first = next(records); consumer.pause((INPUT, 0))",
+            "consumer.acknowledge(next(records)); consumer.pause((INPUT, 0))",
             "print('ready', flush=True); next(records)",
-            "consumer.resume((INPUT, 0)); rest = [next(records).offset for _ in range(1, COUNT)]",
-            "if rest == list(range(1, COUNT)): consumer.commit(); consumer.close()\n",
+            "consumer.resume((INPUT, 0)); rest = next(consumer.batches(COUNT - 1, 60_000))",
+            "if rest[0].offset == 1: consumer.commit(rest); consumer.close()\n",
             "os._exit(0)",  # After Ctrl-C, the prompt of Python 3.14 would end with SIGINT.
         ]
         process = self._python("-i", "-q", stdin=subprocess.PIPE)
@@ -188,6 +189,7 @@ def address(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     "script: exception",
     "script: Ctrl-C",
     "script: SIGTERM",
+    "script: SIGTERM at exit",
     "thread: exception",
     "fork: *",
     "multiprocessing: end of a pool",

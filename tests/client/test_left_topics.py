@@ -12,6 +12,7 @@ from ..sim.machine import EPOCH_MS
 from ..sim.quiet import quiet as quiet
 
 REFRESH_MS = 500
+CREATING = {"allow_auto_create_topics": True}
 
 
 def play(use_and_leave):
@@ -43,7 +44,7 @@ def test_a_consumer_creates_only_the_topics_that_it_reads(way, group):
     async def use_and_leave(options, delete):
         if group:
             options |= {"group_id": "billing", "group_protocol": group}
-        async with Consumer(*["old"] * (way != "assign"), **options) as consumer:
+        async with Consumer(*["old"] * (way != "assign"), **options, **CREATING) as consumer:
             if way == "assign":
                 consumer.assign([("old", 0)])
             await consumer.getmany(5000)
@@ -61,19 +62,19 @@ def test_a_consumer_creates_only_the_topics_that_it_reads(way, group):
 
 def test_a_share_consumer_creates_only_the_topics_that_it_reads():
     async def use_and_leave(options, delete):
-        async with ShareConsumer("old", group_id="packing", **options) as consumer:
+        async with ShareConsumer("old", group_id="packing", **options, **CREATING) as consumer:
             await consumer.getmany(5000)
             consumer.subscribe(["new"])
             await delete()
 
-    assert play(use_and_leave) == ["new"]
+    assert play(use_and_leave) == ["dlq.packing", "new"]
 
 
 def test_the_leader_of_a_group_does_not_create_the_topic_of_a_former_member():
     async def use_and_leave(options, delete):
-        async with Consumer("new", group_id="billing", **options) as leader:
+        async with Consumer("new", group_id="billing", **options, **CREATING) as leader:
             await leader.getmany(5000)
-            async with Consumer("old", group_id="billing", **options) as member:
+            async with Consumer("old", group_id="billing", **options, **CREATING) as member:
                 await asyncio.gather(leader.getmany(10_000), member.getmany(10_000))
                 assert member.assignment() == {("old", 0)}
             await delete()

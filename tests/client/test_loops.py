@@ -1,11 +1,14 @@
 """`until_end` and `batches`, the rule of one reader, and `commit()` during an exception.
 
+Most consumers here have enable_auto_commit=True; test_acknowledging.py tests the default.
 tests/kafka runs some of these tests with Apache Kafka too. consume/test_interrupted_loops.py has
 those that need rebalances, crashes or long waits.
 """
 
 import asyncio
 import contextlib
+import contextvars
+import functools
 import inspect
 import itertools
 import threading
@@ -15,18 +18,16 @@ from unittest import mock
 import pytest
 
 from minikafka import (
-    ConfigChange,
-    ConfigResource,
     Consumer,
     DeserializationError,
     OpenTransaction,
-    ShareConsumer,
     TopicPartition,
     sync,
 )
 from minikafka.client.consume import ends
 
 from ..support.waiting import DEADLINE_MS, DEADLINE_S, block_until, until
+from . import orders as fixtures
 from .orders import WARNING
 from .orders import orders as orders
 from .orders import servers as servers
@@ -34,50 +35,14 @@ from .orders import servers as servers
 pytestmark = pytest.mark.slow
 
 
-class Driven:
-    """An asyncio consumer behind the methods of a blocking one, so that one test covers both."""
+KAFKAS_RULE = {"enable_auto_commit": True}
 
-    def __init__(self, runner: asyncio.Runner, wrapped) -> None:
-        self._runner, self._wrapped = runner, wrapped
-
-    def __getattr__(self, name: str):
-        def call(*args, **kwargs):
-            result = getattr(self._wrapped, name)(*args, **kwargs)
-            if inspect.isawaitable(result):
-                return self._runner.get_loop().run_until_complete(result)
-            return Driven(self._runner, result) if hasattr(result, "__anext__") else result
-
-        return call
-
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *error) -> None:
-        self.__getattr__("__aexit__")(*error)
-
-    def __iter__(self):
-        return self.__getattr__("__aiter__")() if hasattr(self._wrapped, "start") else self
-
-    def __next__(self):
-        try:
-            return self.__getattr__("__anext__")()
-        except StopAsyncIteration:
-            raise StopIteration from None
+new_by_default = fixtures.new
 
 
-@pytest.fixture(params=["blocking", "asyncio"])
-def new(request, orders):
-    """Creates a consumer of the orders, with numbers as values."""
-    with asyncio.Runner() as runner:
-
-        def create(**options):
-            options = orders.options | {"value_deserializer": int} | options
-            if request.param == "blocking":
-                return sync.Consumer(orders.name, **options)
-            return Driven(runner, Consumer(orders.name, **options))
-
-        yield create
+@pytest.fixture
+def new(new_by_default):
+    return functools.partial(new_by_default, **KAFKAS_RULE)
 
 
 @pytest.fixture(params=["until_end", "batches"])
@@ -93,13 +58,12 @@ def values(records) -> list[int]:
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
-def test_a_natural_end_is_committed_by_close(orders, new, to_end, protocol, caplog):
+def test_a_natural_end_commits_at_once(orders, new, to_end, protocol, caplog):
     for start, count in [(0, 0), (0, 30), (30, 0), (30, 4)]:
         orders.write(count)
         with new(group_protocol=protocol) as consumer:
-            before = orders.committed()
             assert values(to_end(consumer)) == list(range(start, start + count))
-            assert orders.committed() == before
+            assert sum(orders.committed().values()) == start + count
     assert orders.committed() == {0: 17, 1: 17}
     assert WARNING not in caplog.text
 
@@ -163,15 +127,6 @@ def test_partitions_that_the_metadata_lacks_are_read(orders, new):
         assert values(consumer.until_end()) == [0, 1, 2]
 
 
-def test_an_exception_after_the_end_commits_nothing(orders, new, to_end, caplog):
-    orders.write(10)
-    with contextlib.suppress(ConnectionError), new() as consumer:
-        assert len(list(to_end(consumer))) == 10
-        raise ConnectionError
-    assert orders.committed() == {}
-    assert "up to 10 records again" in caplog.text
-
-
 def test_a_loop_without_topics_is_refused(servers):
     consumer = sync.Consumer(bootstrap_servers=servers)
     with consumer, pytest.raises(ValueError, match="no topics"):
@@ -195,17 +150,7 @@ def test_a_batch_is_processed_when_the_next_is_asked_for(orders, new, size, capl
     with new() as consumer:
         assert len(list(itertools.islice(consumer.batches(size, DEADLINE_MS), 2))) == 2
     assert orders.committed() == {0: size}
-    assert f"up to {size} records again" in caplog.text
-
-
-def test_the_error_for_a_batch_as_offsets_shows_what_to_commit(orders, new):
-    orders.write(6)
-    with new(enable_auto_commit=False) as consumer:
-        [batch] = consumer.batches(10, DEADLINE_MS, until_end=True)
-        with pytest.raises(TypeError, match=r"not list: .*r\.offset \+ 1 for r in batch"):
-            consumer.commit(batch)
-        consumer.commit({(r.topic, r.partition): r.offset + 1 for r in batch})
-    assert orders.committed() == {0: 3, 1: 3}
+    assert f"offset {size} and {size - 1} more: call commit(record)" in caplog.text
 
 
 def test_a_batch_ends_after_its_time(orders, new):
@@ -235,7 +180,7 @@ LOOPS = {
 @pytest.mark.parametrize("form", LOOPS)
 async def test_a_cancelled_step_does_not_end_the_loop(orders, form):
     orders.write(3)
-    async with Consumer(orders.name, **orders.options) as consumer:
+    async with Consumer(orders.name, **orders.options, **KAFKAS_RULE) as consumer:
         steps = aiter(LOOPS[form](consumer))
         for _ in range(2):
             with pytest.raises(TimeoutError):
@@ -282,7 +227,7 @@ async def test_no_commit_covers_records_that_are_being_collected(orders):
     name, seen = TopicPartition(orders.name, 0), []
     orders.write(13, partitions=1)
     options = orders.options | {"auto_commit_interval_ms": 1, "value_deserializer": seen.append}
-    async with Consumer(orders.name, **options) as consumer:
+    async with Consumer(orders.name, **options, **KAFKAS_RULE) as consumer:
         batches = consumer.batches(10, DEADLINE_MS)
         await anext(batches)
         collecting = asyncio.ensure_future(anext(batches))
@@ -315,15 +260,32 @@ READS = {
 @pytest.mark.parametrize("read", READS)
 def test_a_thread_cannot_read_beside_the_loop_of_another(orders, read):
     orders.write(10, partitions=1)
-    with sync.Consumer(orders.name, **orders.options) as consumer, ThreadPoolExecutor(1) as pool:
+    with (
+        sync.Consumer(orders.name, **orders.options, **KAFKAS_RULE) as consumer,
+        ThreadPoolExecutor(1) as pool,
+    ):
         for record in consumer:
-            with pytest.raises(RuntimeError, match="use a Worker"):
+            with pytest.raises(RuntimeError, match="another task or thread is reading"):
                 pool.submit(READS[read], consumer).result()
             if record.offset == 2:
                 break
         assert orders.committed() == {}
         assert pool.submit(READS[read], consumer).result()
     assert orders.committed() == {0: 3}
+
+
+def test_nor_can_a_thread_that_has_the_context_of_the_looping_one(orders):
+    """On a free-threaded build, each new thread has the context of its creator."""
+    orders.write(3, partitions=1)
+    aiter(Consumer(orders.name, **orders.options))  # An async iterator that no task has begun
+    with (
+        sync.Consumer(orders.name, **orders.options, **KAFKAS_RULE) as consumer,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        for _ in consumer:
+            with pytest.raises(RuntimeError, match="another task or thread is reading"):
+                pool.submit(contextvars.copy_context().run, consumer.getone).result()
+            break
 
 
 def test_threads_may_pass_a_consumer_and_its_loop_on(orders):
@@ -334,7 +296,7 @@ def test_threads_may_pass_a_consumer_and_its_loop_on(orders):
 
     got = []
     orders.write(6, partitions=1)
-    with sync.Consumer(orders.name, **orders.options) as consumer:
+    with sync.Consumer(orders.name, **orders.options, **KAFKAS_RULE) as consumer:
         records = iter(consumer)
         for _ in range(3):
             in_new_thread(next, records)
@@ -357,20 +319,20 @@ async def test_a_task_cannot_read_beside_another(orders):
         await read()
 
     orders.write(2, partitions=1)
-    async with Consumer(orders.name, **orders.options) as consumer:
+    async with Consumer(orders.name, **orders.options, **KAFKAS_RULE) as consumer:
         has_record = asyncio.Event()
         reads = [consumer.getone, lambda: anext(aiter(consumer)), lambda: anext(consumer.batches())]
         others = [asyncio.create_task(read_after(has_record, each)) for each in reads]
         async for _ in consumer:
             has_record.set()
             for other in others:
-                with pytest.raises(RuntimeError, match="use a Worker"):
+                with pytest.raises(RuntimeError, match="another task or thread is reading"):
                     await other
             assert (await asyncio.wait_for(consumer.getone(), DEADLINE_S)).offset == 1
             break
         waits = await asyncio.gather(consumer.getmany(1), consumer.getone(), return_exceptions=True)
         assert waits[0] == {}
-        assert "use a Worker" in str(waits[1])
+        assert "another task or thread is reading" in str(waits[1])
 
 
 @pytest.mark.parametrize("enable_auto_commit", [True, False])
@@ -384,11 +346,10 @@ def test_a_commit_in_finally_leaves_out_the_failed_record(orders, new, enable_au
         finally:
             consumer.commit()
     assert orders.committed() == {0: 3}
-    assert "will get 1 record again" in caplog.text
+    assert (WARNING in caplog.text) == enable_auto_commit
 
 
-@pytest.mark.parametrize("then", ["read", "close"])
-def test_a_commit_in_a_handler_takes_effect_when_the_program_goes_on(orders, new, then, caplog):
+def test_a_commit_in_a_handler_leaves_the_last_record_to_the_next_commit(orders, new):
     orders.write(10, partitions=1)
     with new(enable_auto_commit=False) as consumer:
         records = iter(consumer)
@@ -397,51 +358,14 @@ def test_a_commit_in_a_handler_takes_effect_when_the_program_goes_on(orders, new
         except OSError:
             consumer.commit()
         assert orders.committed() == {0: 1}
-        if then == "read":
-            assert next(records).value == 2
-            assert orders.committed() == {0: 2}
+        consumer.commit()
+        assert orders.committed() == {0: 2}
+        assert next(records).value == 2
     assert orders.committed() == {0: 2}
-    assert WARNING not in caplog.text
-
-
-def test_a_seek_back_drops_the_postponed_commit(orders, new):
-    orders.write(2, partitions=1)
-    with new() as consumer:
-        try:
-            raise OSError(consumer.getone())
-        except OSError:
-            consumer.commit()
-            consumer.seek((orders.name, 0), 0)
-        assert consumer.getone().value == 0
-    assert orders.committed() == {}
-
-
-@pytest.mark.parametrize("offset", [0, 5])
-def test_a_later_commit_replaces_the_postponed_one(orders, new, offset):
-    orders.write(10, partitions=1)
-    with new(enable_auto_commit=False) as consumer:
-        try:
-            raise OSError(consumer.getone())
-        except OSError:
-            consumer.commit()
-        consumer.commit({TopicPartition(orders.name, 0): offset})
-    assert orders.committed().get(0, 0) == offset
-
-
-def test_an_exception_from_before_the_read_postpones_nothing(orders, new):
-    orders.write(10, partitions=1)
-    with new() as consumer:
-        consumer.getone()
-        try:
-            raise OSError
-        except OSError:
-            consumer.getone()
-            consumer.commit()
-            assert orders.committed() == {0: 2}
 
 
 @pytest.mark.parametrize("is_cancelled", [False, True])
-async def test_the_postponed_commit_of_a_failed_task_is_dropped(orders, is_cancelled):
+async def test_a_shielded_commit_sees_the_exception_of_its_caller(orders, is_cancelled):
     async def work() -> None:
         try:
             async for record in consumer:
@@ -451,7 +375,7 @@ async def test_the_postponed_commit_of_a_failed_task_is_dropped(orders, is_cance
             await asyncio.shield(consumer.commit())
 
     orders.write(10, partitions=1)
-    async with Consumer(orders.name, **orders.options) as consumer:
+    async with Consumer(orders.name, **orders.options, **KAFKAS_RULE) as consumer:
         await asyncio.gather(work(), return_exceptions=True)
     assert orders.committed() == {0: 3}
 
@@ -461,45 +385,17 @@ async def test_commit_is_a_coroutine_function_for_mocks():
     await mock.create_autospec(Consumer, instance=True).commit()
 
 
-@pytest.mark.parametrize("then", ["read", "close", "raise"])
-@pytest.mark.parametrize("is_blocking", [True, False], ids=["blocking", "asyncio"])
-async def test_a_share_consumer_postpones_its_records_too(orders, is_blocking, then):
-    async def done(result):
-        return await result if inspect.isawaitable(result) else result
-
-    start = ConfigChange("share.auto.offset.reset", "earliest")
-    orders.admin.incremental_alter_configs({ConfigResource.group(orders.name): [start]})
-    orders.write(1)
-    kind = sync.ShareConsumer if is_blocking else ShareConsumer
-    consumer = await done(kind(orders.name, **orders.options).start())
-    record = await done(consumer.getone())
-    try:
-        raise OSError
-    except OSError:
-        await done(consumer.commit())
-        assert consumer.holds(record)
-        if then == "raise":
-            await done(consumer.close())
-    if then == "read":
-        assert await done(consumer.getmany()) == {}
-        assert not consumer.holds(record)
-    await done(consumer.close())
-    orders.write(1, partitions=1)
-    async with ShareConsumer(orders.name, **orders.options) as consumer:
-        assert (await consumer.getone()).value == (b"0" if then == "raise" else b"1")
-
-
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 async def test_a_member_ends_with_its_own_partitions(orders, protocol):
     options = orders.options | {"group_protocol": protocol, "value_deserializer": int}
     orders.write(10)
-    async with Consumer(orders.name, **options) as other:
+    async with Consumer(orders.name, **options, **KAFKAS_RULE) as other:
         await other.getone()
         other.pause(*other.assignment())
         other.seek((orders.name, 0), 0)
         other.seek((orders.name, 1), 0)
         polling = asyncio.create_task(other.getmany(DEADLINE_MS))
-        async with Consumer(orders.name, **options) as consumer:
+        async with Consumer(orders.name, **options, **KAFKAS_RULE) as consumer:
             got = [each async for each in consumer.until_end()]
             ((_, partition),) = consumer.assignment()
         polling.cancel()

@@ -65,8 +65,9 @@ async def produce(node) -> None:
 
 async def consume(node) -> None:
     async with Consumer("orders", **node.alice, **READING) as consumer:
-        assert (await consumer.getone()).value == b"order"
-        await consumer.commit()
+        record = await consumer.getone()
+        assert record.value == b"order"
+        await consumer.commit(record)
 
 
 async def transact(node) -> None:

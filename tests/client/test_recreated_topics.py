@@ -2,6 +2,7 @@
 
 import asyncio
 import copy
+from contextlib import nullcontext
 
 import pytest
 
@@ -17,12 +18,13 @@ from minikafka import (
     Worker,
 )
 from minikafka.client.group.offsets import Commit
-from minikafka.client.work.shares import backlog
+from minikafka.errors import UnknownTopicOrPartition
+from minikafka.worker.shares import backlog
 
 from ..support import effort
 from ..support.waiting import DEADLINE_MS, until
+from ..worker.workers import working
 from .recreated_topic import topic as topic
-from .workers import working
 
 OLD, NEW = [b"old"] * 3, [b"new %d" % number for number in range(5)]
 
@@ -94,6 +96,29 @@ async def test_a_third_topic_of_that_name_does_not_get_the_position_of_the_first
             await topic.create_again(NEW)
             for value in NEW:
                 assert await values_of(consumer, 1) == [value]
+
+
+@pytest.mark.parametrize("is_transactional", effort.variants([False, True], False))
+async def test_a_producer_follows_a_new_topic_with_fewer_partitions(topic, is_transactional):
+    await topic.create([], partitions=3)
+    keys = [b"%d" % number for number in range(20)]
+    name = topic.name if is_transactional else None
+
+    async def send_all() -> None:
+        async with producer.transaction() if is_transactional else nullcontext():
+            deliveries = await producer.send_many(topic.name, keys, keys=keys)
+            for result in await asyncio.gather(*deliveries, return_exceptions=True):
+                if isinstance(result, KafkaError):
+                    raise result
+
+    async with Producer(bootstrap_servers=topic.servers, transactional_id=name) as producer:
+        await send_all()
+        await topic.create_again([])
+        with pytest.raises(UnknownTopicOrPartition, match=topic.name):
+            await send_all()
+        await send_all()
+    async with topic.consumer("no group") as consumer:
+        assert [each.key async for each in consumer.until_end()][-20:] == keys
 
 
 async def test_a_transaction_with_offsets_of_the_old_topic_fails(topic, naming):
@@ -204,8 +229,8 @@ async def test_a_share_worker_does_not_count_its_finished_jobs_as_expired(topic,
 
 
 async def test_an_idle_share_worker_keeps_looking_for_expired_jobs(topic, monkeypatch):
-    monkeypatch.setattr("minikafka.client.work.quiet.QUIET_AFTER_S", 0)
-    monkeypatch.setattr("minikafka.client.work.shares.source.QUIET_TURN_MS", 10)
+    monkeypatch.setattr("minikafka.worker.quiet.QUIET_AFTER_S", 0)
+    monkeypatch.setattr("minikafka.worker.shares.source.QUIET_TURN_MS", 10)
     monkeypatch.setattr(backlog, "CHECK_EVERY_S", 0.01)
     await topic.create([])
     async with working(Worker(topic.consumer("share"), print)) as worker:

@@ -6,7 +6,6 @@ tests/kafka runs these tests with Apache Kafka too.
 import asyncio
 import contextlib
 import itertools
-import sys
 from collections import Counter
 from random import Random
 from types import SimpleNamespace
@@ -14,11 +13,8 @@ from types import SimpleNamespace
 import pytest
 
 from minikafka import (
-    ConfigChange,
-    ConfigResource,
     Consumer,
     RebalanceListener,
-    ShareConsumer,
     TopicPartition,
     Worker,
     sync,
@@ -44,12 +40,13 @@ class Run:
     def __init__(self, done: Counter, read: str, end: str, length: int) -> None:
         self.done, self.read, self.end, self.left = done, read, end, length
 
-    def process(self, records) -> None:
+    def process(self, consumer, records) -> None:
         for record in records:
             self.left -= 1
             if self.left == 0 and self.end != "commit":
                 raise SystemExit(0) if self.end == "exit" else ConnectionError
             self.done[int(record.value)] += 1
+            consumer.acknowledge(record)
 
     @property
     def inside(self):
@@ -65,7 +62,7 @@ class Run:
                 finally:
                     if self.end in ("commit", "commit in finally"):
                         consumer.commit()
-            if self.end == "unsubscribe" and hasattr(consumer, "unsubscribe"):
+            if self.end == "unsubscribe":
                 consumer.unsubscribe()
 
     async def in_asyncio(self, consumer) -> None:
@@ -81,7 +78,7 @@ class Run:
                     finally:
                         if self.end in ("commit", "commit in finally"):
                             await consumer.commit()
-                if self.end == "unsubscribe" and hasattr(consumer, "unsubscribe"):
+                if self.end == "unsubscribe":
                     await consumer.unsubscribe()
 
     def _loop(self, consumer):
@@ -94,44 +91,45 @@ class Run:
         while self.left > 0:
             if self.read == "getmany":
                 limit = self.left if self.end == "commit" else 7
-                self.process(itertools.chain(*consumer.getmany(100, limit).values()))
+                self.process(consumer, itertools.chain(*consumer.getmany(100, limit).values()))
             elif self.read == "batches":
-                self.process(next(records))
+                self.process(consumer, next(records))
             else:
-                self.process([consumer.getone() if self.read == "getone" else next(records)])
+                self.process(
+                    consumer, [consumer.getone() if self.read == "getone" else next(records)]
+                )
 
     async def _read(self, consumer) -> None:
         records = aiter(self._loop(consumer))
         while self.left > 0:
             if self.read == "getmany":
                 limit = self.left if self.end == "commit" else 7
-                self.process(itertools.chain(*(await consumer.getmany(100, limit)).values()))
+                self.process(
+                    consumer, itertools.chain(*(await consumer.getmany(100, limit)).values())
+                )
             elif self.read == "batches":
-                self.process(await anext(records))
+                self.process(consumer, await anext(records))
             else:
                 self.process(
-                    [await (consumer.getone() if self.read == "getone" else anext(records))]
+                    consumer,
+                    [await (consumer.getone() if self.read == "getone" else anext(records))],
                 )
 
 
 @pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.long) for n in (1, 2))])
 @pytest.mark.parametrize("ends", [INTERRUPTED_ENDS, ["commit"]], ids=["interrupted", "clean"])
 @pytest.mark.parametrize("is_blocking", [True, False], ids=["blocking", "asyncio"])
-@pytest.mark.parametrize("kind", [Consumer, ShareConsumer])
-def test_no_end_of_a_program_skips_a_record(orders, kind, is_blocking, ends, seed, caplog):
+def test_no_end_of_a_program_skips_a_record(orders, is_blocking, ends, seed, caplog):
     random, done = Random(seed), Counter()
-    if kind is ShareConsumer:
-        start = ConfigChange("share.auto.offset.reset", "earliest")
-        orders.admin.incremental_alter_configs({ConfigResource.group(orders.name): [start]})
 
     def run(read: str, end: str, length: int) -> None:
         program = Run(done, read, end, length)
         if is_blocking:
-            program.blocking(getattr(sync, kind.__name__)(orders.name, **orders.options))
+            program.blocking(sync.Consumer(orders.name, **orders.options))
         else:
-            asyncio.run(program.in_asyncio(kind(orders.name, **orders.options)))
+            asyncio.run(program.in_asyncio(Consumer(orders.name, **orders.options)))
 
-    ways = list(itertools.product(READS + OWN_LOOPS if kind is Consumer else READS, ends))
+    ways = list(itertools.product(READS + OWN_LOOPS, ends))
     random.shuffle(ways)
     for read, end in ways:
         length = random.randint(1, 12)
@@ -140,13 +138,11 @@ def test_no_end_of_a_program_skips_a_record(orders, kind, is_blocking, ends, see
         run(read, end, length)
         assert caplog.text.count(WARNING) == (end != "commit"), (read, end)
         # Each record that this run has not processed is still there.
-        with getattr(sync, kind.__name__)(orders.name, **orders.options) as rest:
-            while len(done) < orders.count:
-                done[int(rest.getone().value)] += 1
-            while batches := rest.getmany(20):
-                done.update(int(each.value) for each in itertools.chain(*batches.values()))
-    assert sorted(done) == list(range(orders.count))
-    assert ends != ["commit"] or set(done.values()) == {1}
+        with sync.Consumer(orders.name, **orders.options) as rest:
+            for record in rest.until_end():
+                done[int(record.value)] += 1
+                rest.acknowledge(record)
+        assert done == Counter(range(orders.count)), (read, end)
 
 
 async def work(orders: Orders, done: list[int], count: int) -> None:
@@ -188,13 +184,13 @@ def test_the_records_before_the_last_one_are_committed(orders, end, caplog):
         if end == "unsubscribe":
             consumer.unsubscribe()
     assert orders.committed() == {0: 3}
-    assert caplog.text.count(WARNING) == 1
+    assert caplog.text.count(WARNING) == (end != "listener")
 
 
-def test_a_commit_of_some_records_confirms_only_these(orders):
+def test_a_commit_of_some_records_acknowledges_only_these(orders):
     orders.write(10, partitions=1)
     with sync.Consumer(orders.name, **orders.options) as consumer:
-        consumer.getone()
+        consumer.acknowledge(consumer.getone())
         (records,) = consumer.getmany(DEADLINE_MS).values()
         consumer.commit(records[1])
     assert orders.committed() == {0: 3}
@@ -203,39 +199,31 @@ def test_a_commit_of_some_records_confirms_only_these(orders):
 def test_assign_commits_only_processed_records(orders):
     orders.write(10, partitions=1)
     first, second = (TopicPartition(orders.name, index) for index in range(2))
-    with sync.Consumer(**orders.options) as consumer:
+    with sync.Consumer(**orders.options, enable_auto_commit=True) as consumer:
         consumer.assign([first])
         assert [consumer.getone().offset for _ in range(2)] == [0, 1]
         consumer.assign([first, second])
-        assert consumer.committed(first) is None
+        block_until(lambda: orders.committed() == {0: 1})
         assert consumer.getone().offset == 2
         consumer.assign([second])
         block_until(orders.committed)
     assert orders.committed() == {0: 2}
 
 
-def test_a_poll_without_records_confirms_the_earlier_ones(orders, caplog):
+def test_a_poll_without_records_acknowledges_by_kafkas_rule(orders, caplog):
     orders.write(3, partitions=1)
-    with sync.Consumer(orders.name, **orders.options) as consumer:
+    with sync.Consumer(orders.name, **orders.options, enable_auto_commit=True) as consumer:
         assert len(list(itertools.islice(consumer, 3))) == 3
         assert consumer.getmany() == {}
     assert orders.committed() == {0: 3}
     assert WARNING not in caplog.text
 
 
-def test_an_exit_with_status_0_commits_nothing(orders):
-    orders.write(10, partitions=1)
-    consumer = sync.Consumer(orders.name, **orders.options).start()
-    with pytest.raises(SystemExit), contextlib.closing(consumer):
-        sys.exit(len(list(itertools.islice(consumer, 4))) - 4)
-    assert orders.committed() == {}
-
-
 def test_close_keeps_the_offset_that_a_transaction_has_committed(orders, servers, caplog):
     orders.write(3, partitions=1)
     with (
         sync.Producer(bootstrap_servers=servers, transactional_id=orders.name) as producer,
-        sync.Consumer(orders.name, **orders.options) as consumer,
+        sync.Consumer(orders.name, **orders.options, enable_auto_commit=False) as consumer,
     ):
         for record in itertools.islice(consumer, 3):
             with producer.transaction():
@@ -248,9 +236,8 @@ def test_close_keeps_the_offset_that_a_transaction_has_committed(orders, servers
 def test_a_group_reads_old_records_and_added_partitions(orders):
     def read(count: int) -> list[int]:
         with sync.Consumer(orders.name, **orders.options) as consumer:
-            values = [int(consumer.getone().value) for _ in range(count)]
-            consumer.commit()
-        return sorted(values)
+            consumer.acknowledge(records := next(consumer.batches(count, DEADLINE_MS)))
+        return sorted(int(each.value) for each in records)
 
     orders.write(4)
     assert read(4) == [0, 1, 2, 3]
@@ -264,7 +251,7 @@ def test_a_group_reads_old_records_and_added_partitions(orders):
 def test_a_consumer_gets_only_committed_records(orders, servers):
     with (
         sync.Producer(bootstrap_servers=servers, transactional_id=orders.name) as producer,
-        sync.Consumer(orders.name, **orders.options) as consumer,
+        sync.Consumer(orders.name, **orders.options, enable_auto_commit=False) as consumer,
     ):
         producer.begin_transaction()
         producer.send_and_wait(orders.name, b"aborted", partition=0)

@@ -1,4 +1,7 @@
-"""Tests of the share consumer with a real broker; tests/compat/scenarios has more."""
+"""Tests of the share consumer with a real broker; tests/compat/scenarios has more.
+
+test_share_acknowledging.py has those of the default mode.
+"""
 
 import asyncio
 import contextlib
@@ -26,6 +29,8 @@ from minikafka.testing.broker import Broker
 from ..support.waiting import DEADLINE_MS, DEADLINE_S, block_until, until
 from .shared_topic import Queue, summary, take
 
+IMPLICIT = {"acknowledgement_mode": "implicit"}
+
 
 @pytest.fixture(scope="module")
 def servers(shared_broker: Broker) -> str:
@@ -41,7 +46,7 @@ async def queue(servers: str) -> Queue:
 
 
 async def test_members_share_a_partition_and_get_only_what_they_ask_for(queue):
-    async with queue.member() as first, queue.member() as second:
+    async with queue.member(**IMPLICIT) as first, queue.member(**IMPLICIT) as second:
         assert summary(await take(first, 2)) == [(0, 1), (1, 1)]
         assert summary(await take(second, 2)) == [(2, 1), (3, 1)]
         assert first.assignment() == second.assignment() == {TopicPartition(queue.name, 0)}
@@ -57,7 +62,7 @@ async def test_a_fast_loop_gathers_its_implicit_acceptances(queue, monkeypatch):
     monkeypatch.setattr(
         fetcher.ShareFetcher, "_send_acknowledgement", lambda *a: sent.append(a) or send(*a)
     )
-    async with queue.member() as member:
+    async with queue.member(**IMPLICIT) as member:
         for _ in range(4):
             record = await member.getone()
             await asyncio.sleep(0)
@@ -116,19 +121,19 @@ async def test_a_record_whose_processing_raises_is_delivered_again(queue, is_cau
             _ = 1 / (int(record.value) - 2)
 
     if is_caught_inside:
-        async with queue.member(max_poll_records=1) as member:
+        async with queue.member(max_poll_records=1, **IMPLICIT) as member:
             with pytest.raises(ZeroDivisionError):
                 await process(member)
     else:
         with pytest.raises(ZeroDivisionError):
-            async with queue.member(max_poll_records=1) as member:
+            async with queue.member(max_poll_records=1, **IMPLICIT) as member:
                 await process(member)
     assert await queue.rest() == [(2, 2), (3, 1), (4, 1)]
 
 
 async def test_a_task_that_only_makes_the_call_has_not_processed_its_record(queue):
     with contextlib.suppress(LookupError):
-        async with queue.member(acquire_mode="batch_optimized") as member:
+        async with queue.member(acquire_mode="batch_optimized", **IMPLICIT) as member:
             await asyncio.create_task(member.getone())  # A task of its own, which then ends.
             await asyncio.gather(member.getone(), member.getmany(DEADLINE_MS, 1))
             raise LookupError
@@ -143,7 +148,7 @@ async def test_a_task_that_ends_in_any_way_has_not_confirmed_its_record(queue):
 
     taken: list[ShareRecord] = []
     ends = [asyncio.Future() for _ in range(4)]
-    async with queue.member(max_poll_records=1) as member:
+    async with queue.member(max_poll_records=1, **IMPLICIT) as member:
         workers = []
         for end in ends:
             workers.append(asyncio.create_task(process(member, end)))
@@ -157,7 +162,7 @@ async def test_a_task_that_ends_in_any_way_has_not_confirmed_its_record(queue):
 
 
 async def test_records_that_were_fetched_and_not_handed_out_are_released(queue):
-    async with queue.member(acquire_mode="batch_optimized") as member:
+    async with queue.member(acquire_mode="batch_optimized", **IMPLICIT) as member:
         assert summary(await take(member, 2)) == [(0, 1), (1, 1)]
         await member.commit()
     assert await queue.rest() == [(2, 2), (3, 2), (4, 2)]
@@ -170,7 +175,7 @@ async def test_markers_are_skipped_and_compressed_batches_of_all_partitions_are_
             async with producer.transaction():
                 await producer.send(queue.name, b"%d" % number, partition=0)
     await queue.write(range(3, 600), partition=1, compression_type="gzip")
-    async with queue.member(value_deserializer=int) as member:
+    async with queue.member(value_deserializer=int, **IMPLICIT) as member:
         records = [await member.getone() for _ in range(600)]
         assert await member.commit() == {}
     assert summary(records) == [(number, 1) for number in range(600)]
@@ -181,7 +186,9 @@ async def test_a_record_that_cannot_be_deserialized_ends_at_the_delivery_limit(s
     queue = await Queue(servers).create(delivery_count_limit=2)
     await queue.write(range(3))
     results = []
-    async with queue.member(value_deserializer=lambda data: 2 // (int(data) - 1)) as member:
+    async with queue.member(
+        value_deserializer=lambda data: 2 // (int(data) - 1), **IMPLICIT
+    ) as member:
         while len(results) < 4:
             try:
                 results.append((await member.getone()).value)
@@ -197,7 +204,7 @@ def test_each_thread_of_a_blocking_member_acknowledges_its_own_records(servers):
     asyncio.run(queue.write(range(5)))
     with (
         ThreadPoolExecutor(1) as other,
-        queue.member(sync.ShareConsumer, max_poll_records=1) as member,
+        queue.member(sync.ShareConsumer, max_poll_records=1, **IMPLICIT) as member,
     ):
         assert other.submit(member.getone).result().offset == 0
         (rejected,) = member.getmany(DEADLINE_MS)[queue.name, 0]
@@ -215,7 +222,7 @@ async def test_a_program_that_never_closes_accepts_only_if_it_commits(queue, las
     options = f"group_id={queue.name!r}, bootstrap_servers={queue.servers!r}"
     program = (
         "from minikafka.sync import ShareConsumer\n"
-        f"member = ShareConsumer({queue.name!r}, {options}).start()\n"
+        f"member = ShareConsumer({queue.name!r}, {options}, **{IMPLICIT}).start()\n"
         f"print(member.getone().offset)\n{last_line}"
     )
     command = [sys.executable, "-c", program]
@@ -248,7 +255,7 @@ def test_a_blocking_deserializer_that_raises_accepts_no_record(servers, read, er
 
     queue, threads, records, errors = asyncio.run(Queue(servers).create()), [], [], []
     asyncio.run(queue.write(range(5)))
-    with queue.member(sync.ShareConsumer, value_deserializer=deserialize) as member:
+    with queue.member(sync.ShareConsumer, value_deserializer=deserialize, **IMPLICIT) as member:
         block_until(has_taken_all)
         member.acknowledge(records[-1], "reject")
         assert member.commit() == {}

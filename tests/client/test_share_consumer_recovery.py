@@ -22,6 +22,7 @@ async def test_a_cancellation_at_any_point_loses_no_record(shared_broker, moment
             async for record in member:
                 await asyncio.sleep(0)
                 processed.add(int(record.value))
+                member.acknowledge(record)
                 await member.commit()
                 if number in processed:
                     return

@@ -3,6 +3,7 @@
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -106,7 +107,9 @@ class Leader(ScriptedBroker):
 
 
 @pytest.fixture
-async def cluster() -> AsyncIterator[Cluster]:
+async def cluster(monkeypatch) -> AsyncIterator[Cluster]:
+    """Two brokers that know no configs, so members do not set up their group."""
+    monkeypatch.setattr("minikafka.client.share_consumer.prepare_new_group", AsyncMock())
     async with Leader() as first, Leader() as second:
         yield Cluster(first, second)
 
@@ -145,7 +148,7 @@ async def code_of(result) -> ErrorCode:
 
 async def test_a_session_counts_its_requests_and_is_closed_before_the_member_leaves(leader):
     leader.script += [records(0, 0), records(1, 2)]
-    async with member_at(leader) as member:
+    async with member_at(leader, acknowledgement_mode="implicit") as member:
         assert [(await member.getone()).offset for _ in range(3)] == [0, 1, 2]
     assert leader.epochs() == [*range(len(leader.epochs()) - 1), -1]
     assert [len(each.topics) for each in leader.fetches] == [1, 0]
@@ -204,7 +207,7 @@ async def test_an_acknowledgement_fails_with_its_connection_or_partition(leader)
 
 async def test_a_buffered_record_is_not_handed_out_after_its_lock_has_expired(leader):
     leader.script += [records(0, 1), records(2, 2)]
-    async with member_at(leader) as member:
+    async with member_at(leader, acknowledgement_mode="implicit") as member:
         await member.getone()
         await let_pass(LOCK_MS)
         assert (await member.getone()).offset == 2
@@ -275,7 +278,7 @@ async def test_leaders_take_turns_and_a_frozen_one_is_passed_over(cluster, leade
     cluster.leaders, leader.assigned = {0: 1, 1: 2}, [0, 1]
     leader.script += [SILENCE]
     cluster.brokers[2].script += [records(n, n, partition=1) for n in range(50)]
-    async with member_at(leader) as member:
+    async with member_at(leader, acknowledgement_mode="implicit") as member:
         while not leader.fetches:
             await member.getone()
         assert [(await member.getone()).partition for _ in range(2)] == [1, 1]

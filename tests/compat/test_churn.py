@@ -37,7 +37,7 @@ IS_LONG = RECORDS > 20_000
 SHORT_SESSION_MS = 3_000
 DEADLINE_S = 60.0 + RECORDS / 500
 
-Disturbance = Callable[[Churn], None]
+type Disturbance = Callable[[Churn], None]
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from minikafka import Consumer, Producer
-from minikafka.client.consumer import AssignorName
+from minikafka.client.consume.arguments import AssignorName
 from minikafka.transport.connection import Connection
 
 from ..support.waiting import DEADLINE_S

@@ -38,7 +38,8 @@ class Minikafka:
         self.producer.send_and_wait(TOPIC, value)
 
     def poll(self):
-        return [each.value for some in self.consumer.getmany(200).values() for each in some]
+        self.consumer.acknowledge(batches := self.consumer.getmany(200))
+        return [each.value for some in batches.values() for each in some]
 
     def close(self):
         self.producer.close()

@@ -60,7 +60,7 @@ def with_minikafka(printed: Printed, topic: str) -> str:
         producer.send(topic, b"hello")
     with sync.Consumer(topic, group_id=topic, **EARLIEST, **printed.keywords) as consumer:
         record = consumer.getone(DEADLINE_MS)
-        consumer.commit()
+        consumer.commit(record)
     return record.value.decode()
 
 

@@ -56,7 +56,7 @@ OPTIONS = {
 }
 """The options of the nodes, with which a few records fill several segments and their indexes."""
 
-Content = dict[tuple[str, str], Any]
+type Content = dict[tuple[str, str], Any]
 """What clients get, or their error, by the topic that stores it and a description."""
 
 
@@ -128,7 +128,7 @@ class Clients:
         async with self.admin() as admin:
             await admin.alter_share_group_offsets(group, {JOBS: number})
         options = {"group_id": group, "acknowledgement_mode": "explicit", **self.options}
-        async with ShareConsumer(JOBS.topic, **options) as consumer:
+        async with ShareConsumer(JOBS.topic, **options, configure_group=False) as consumer:
             while not (jobs := list(chain(*(await consumer.getmany(500)).values()))):
                 pass
             for index, job in enumerate(jobs):

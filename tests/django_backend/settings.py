@@ -15,7 +15,10 @@ settings.configure(
     LOGGING_CONFIG=None,
     SECRET_KEY="none",
     DATABASES={
-        "default": {"ENGINE": "django.db.backends.sqlite3"},
+        "default": {
+            "ENGINE": "django.db.backends.sqlite3",
+            "OPTIONS": {"transaction_mode": "immediate"},
+        },
         "postgres": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres"},
         "mysql": {"ENGINE": "django.db.backends.mysql"},
     },

@@ -23,8 +23,6 @@ from django.utils import timezone
 from django.utils.log import AdminEmailHandler
 
 from minikafka import KafkaTimeout
-from minikafka.client.work.lifespan_state import WATCH, LifespanState
-from minikafka.client.work.real_time import monotonic_s
 from minikafka.django_backend import outbox
 from minikafka.django_backend.backend import TASK_HOOKS, KafkaBackend
 from minikafka.django_backend.framework import base, signals, task_backends
@@ -32,12 +30,14 @@ from minikafka.django_backend.hooks import on_dead
 from minikafka.django_backend.models import OutboxJob
 from minikafka.django_backend.schedules import schedule
 from minikafka.django_backend.task_modules import import_tasks
+from minikafka.hosting.real_time import monotonic_s
 from minikafka.sync import AdminClient
 from minikafka.tasks import Job, UnknownTask, blocked_loop, kit_brokers
 from minikafka.tasks.outbox.sweeper import keep_sweeping
 from minikafka.tasks.sending import Sender, close_senders
 from minikafka.tasks.worker import tries
 from minikafka.testing import Queues, TestKitWarning
+from minikafka.worker.lifespan_state import WATCH, LifespanState
 
 from ..support.postgres import running_postgres
 from ..support.waiting import block_until

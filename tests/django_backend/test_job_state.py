@@ -14,10 +14,10 @@ from django.urls import get_script_prefix, get_urlconf, set_script_prefix, set_u
 from django.utils import timezone, translation
 
 from minikafka import ConsumerRecord, Threads
-from minikafka.client.work.in_flight import Work
-from minikafka.client.work.runners import make_runner
 from minikafka.django_backend.framework import base, task_backends
 from minikafka.tasks import Job
+from minikafka.worker.in_flight import Work
+from minikafka.worker.runners import make_runner
 
 from ..support.waiting import DEADLINE_S
 

@@ -37,5 +37,5 @@ async def test_each_repeated_batch_counts_once(node):
 async def test_a_batch_that_skips_a_sequence_number_is_not_a_duplicate(node):
     await send(node, 0)
     response = await send(node, 10)
-    assert response.error_code == ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    assert response.error_code == ErrorCode.NOT_ENOUGH_REPLICAS  # The batch is deferred.
     assert await duplicates(node) == 0

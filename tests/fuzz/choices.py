@@ -4,9 +4,6 @@ Behind the end every byte is 0, which is always the plainest choice.
 """
 
 from collections.abc import Sequence
-from typing import TypeVar
-
-Item = TypeVar("Item")
 
 
 class Choices:
@@ -32,7 +29,7 @@ class Choices:
         number = self.byte()
         return (number if end <= 256 else number << 8 | self.byte()) % end
 
-    def one_of(self, items: Sequence[Item]) -> Item:
+    def one_of[Item](self, items: Sequence[Item]) -> Item:
         """One of these, the first where nothing is left."""
         return items[self.below(len(items))]
 

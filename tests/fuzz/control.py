@@ -17,6 +17,7 @@ from minikafka.protocol.control_frame import (
     encode,
     payload_size,
 )
+from minikafka.protocol.peer_release import PREVIOUS_RELEASE
 from minikafka.protocol.primitives import ProtocolError
 
 from ..support.parts import parts_of
@@ -91,7 +92,7 @@ SOUND: tuple[dict[str, Any], ...] = (
     {"type": "Authenticated", "message": b""},
     {"type": "Hello", "nonce": bytes(32)},
     {"type": "Proof", "proof": bytes(32)},
-    {"type": "WhoVotes"},
+    {"type": "WhoVotes", "release": PREVIOUS_RELEASE},
     {"type": "ReadBatches", "epoch": 1, "offset": 0, "max_bytes": 1000},
     {
         "type": "FetchRequest",

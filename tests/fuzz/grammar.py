@@ -13,8 +13,8 @@ from minikafka.protocol.schema import Array, FieldDeclaration, FieldType, schema
 
 from .choices import Choices
 
-Element = Callable[[], bytes]
-Tag = tuple[int, bytes]
+type Element = Callable[[], bytes]
+type Tag = tuple[int, bytes]
 
 NULL_STRUCTURE = b"\xff"
 PRESENT_STRUCTURE = b"\x01"

@@ -14,7 +14,7 @@ from minikafka.protocol.schema import schema_of
 from .choices import Choices
 from .grammar import Whim, Writer
 
-Case = tuple[type, int]
+type Case = tuple[type, int]
 _SMALL_BYTES = 100_000
 _LONGEST_ROUND_TRIP = 4096
 

@@ -23,7 +23,7 @@ from . import (
     small_files,
 )
 
-Target = Callable[[bytes], None]
+type Target = Callable[[bytes], None]
 
 _FUNCTIONS: tuple[Target, ...] = (
     frames.frames,

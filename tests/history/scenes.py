@@ -15,9 +15,9 @@ from minikafka.history.check import Report, check
 from minikafka.history.event import Event
 from minikafka.history.evidence import Promises
 
-Row = tuple[int, str, str, Any, tuple[str, ...]]
-Sends = Sequence[tuple[str, Any, int | None]]
-Reads = Mapping[str, Sequence[tuple[int | None, Any]]]
+type Row = tuple[int, str, str, Any, tuple[str, ...]]
+type Sends = Sequence[tuple[str, Any, int | None]]
+type Reads = Mapping[str, Sequence[tuple[int | None, Any]]]
 
 
 def begins(process: int, f: str, sends: Sends = (), value: Any = None) -> list[Row]:

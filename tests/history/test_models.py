@@ -20,7 +20,7 @@ from ..support import effort
 from .model import Model
 
 DRAINED = Promises(is_drained=True)
-Fault = Callable[[list[Event], Random], bool]
+type Fault = Callable[[list[Event], Random], bool]
 
 
 def polled(events: list[Event]) -> Iterator[tuple[str, list[list[Any]]]]:

@@ -1,7 +1,6 @@
-"""The time of a check must be nearly proportional to the length of the history."""
+"""The work of a check must be nearly proportional to the length of the history."""
 
-import gc
-from time import process_time
+import sys
 
 import pytest
 
@@ -10,9 +9,9 @@ from minikafka.history.event import Event
 
 from .scenes import Row, begins, ends, history
 
-SMALL, LARGE = 500, 4_000
-LIMIT = 24
-"""Maximum ratio of the times for eight times the operations; 64 would be quadratic."""
+SMALL, LARGE = 128, 1_024
+LIMIT = 10
+"""Maximum ratio of the work for eight times the operations; 64 would be quadratic."""
 
 
 def long_history(operations: int, *, is_wrong: bool) -> list[Event]:
@@ -29,22 +28,26 @@ def long_history(operations: int, *, is_wrong: bool) -> list[Event]:
     return history(*rows)
 
 
-def seconds_for(events: list[Event]) -> float:
-    """Return the CPU time of a check, the lower one of two."""
-    found: list[float] = []
-    gc.disable()  # It may take longer for the objects of earlier tests than a check does.
+def lines_run_for(events: list[Event]) -> int:
+    """Return how many lines of Python a check runs, which does not vary as its time does."""
+    lines = 0
+
+    def count(*_):
+        nonlocal lines
+        lines += 1
+        return count
+
+    before = sys.gettrace()
+    sys.settrace(count)
     try:
-        for _ in range(2):
-            begin = process_time()
-            check(events)
-            found.append(process_time() - begin)
+        check(events)
     finally:
-        gc.enable()
-    return min(found)
+        sys.settrace(before)
+    return lines
 
 
 @pytest.mark.parametrize("is_wrong", [False, True])
-def test_the_time_is_nearly_proportional_to_the_operations(is_wrong):
+def test_the_work_is_nearly_proportional_to_the_operations(is_wrong):
     small, large = (long_history(each, is_wrong=is_wrong) for each in (SMALL, LARGE))
     assert check(large).is_valid is not is_wrong
-    assert seconds_for(large) < LIMIT * seconds_for(small)
+    assert lines_run_for(large) < LIMIT * lines_run_for(small)

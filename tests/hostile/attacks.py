@@ -38,7 +38,7 @@ class Target:
     """Its second port."""
 
 
-Attack = Callable[[Target, Tally], Awaitable[None]]
+type Attack = Callable[[Target, Tally], Awaitable[None]]
 
 
 async def slow_loris(target: Target, tally: Tally) -> None:

@@ -18,7 +18,7 @@ from typing import NoReturn
 RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 CHUNK_BYTES = 64 << 10
 
-Tally = Counter[str]
+type Tally = Counter[str]
 """What an attack did and what it met: connections, refused, requests, answer_bytes, closed."""
 
 

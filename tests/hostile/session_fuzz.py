@@ -132,7 +132,7 @@ async def half_close(session: Session) -> None:
     await session.settle_until_closed()
 
 
-Step = Callable[[Session], Awaitable[None]]
+type Step = Callable[[Session], Awaitable[None]]
 BEFORE: tuple[Step, ...] = (honest, honest, pipelined, split)
 LAST: tuple[Step, ...] = (garbage, damaged, wrong_version, reset_in_frame, half_close)
 

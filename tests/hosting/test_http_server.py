@@ -15,7 +15,7 @@ from ..support.waiting import DEADLINE_S
 LIMITS = Limits(head_bytes=8000, body_bytes=20_000)
 PUT = b"PUT / HTTP/1.1\r\nHost: a\r\n"
 CHUNKED = PUT + b"Transfer-Encoding: chunked\r\n\r\n"
-Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+type Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class Echo(HttpServer):

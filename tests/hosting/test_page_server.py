@@ -14,7 +14,7 @@ from minikafka.hosting.page_server import LIMITS, PageServer
 from ..broker.metrics.pages import exchange, get
 from ..support.waiting import DEADLINE_S
 
-Address = tuple[str, int]
+type Address = tuple[str, int]
 
 
 async def echo(path: str) -> Response:

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.slow
 PROGRAMS = sorted((Path(__file__).parent / "programs").glob("*.py"))
 DEPENDENCIES = ("annotated_types", "pydantic", "pydantic_core")
 """What the programs need. The other packages of the tests include links to the checkout."""
-Place = tuple[str, int]
+type Place = tuple[str, int]
 
 
 def build_wheel(directory: Path) -> Path:

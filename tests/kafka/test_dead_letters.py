@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..client.work.dead_letters import test_topic as ours
+from ..worker.dead_letters import test_topic as ours
 
 pytestmark = pytest.mark.long
 shop = ours.shop

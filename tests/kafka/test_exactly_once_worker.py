@@ -18,10 +18,10 @@ from minikafka import (
     ProducerRecord,
     Worker,
 )
-from minikafka.client.work.statistics import WorkStatistics
 
 # The name under which another process can import it.
-from minikafka.tests.client.worker_handlers import double
+from minikafka.tests.worker.worker_handlers import double
+from minikafka.worker.statistics import WorkStatistics
 
 from ..support.agreement import create_topics
 from ..support.waiting import DEADLINE_S

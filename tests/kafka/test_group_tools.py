@@ -16,7 +16,7 @@ from .json_program import ProgramError
 
 CONSUMER_GROUPS = "consumer.group.ConsumerGroupCommand"
 SHARE_GROUPS = "consumer.group.ShareGroupCommand"
-Tool = Callable[..., list[str]]
+type Tool = Callable[..., list[str]]
 
 
 @pytest.fixture(

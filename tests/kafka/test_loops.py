@@ -5,7 +5,8 @@ import pytest
 from ..client import test_loops as ours
 
 orders, new, to_end = ours.orders, ours.new, ours.to_end
-test_natural_end = ours.test_a_natural_end_is_committed_by_close
+new_by_default = ours.new_by_default
+test_natural_end = ours.test_a_natural_end_commits_at_once
 test_later_records = ours.test_later_records_are_left_for_the_next_read
 test_gaps = ours.test_markers_aborted_and_deleted_records_do_not_hide_the_end
 test_open_transaction = ours.test_an_open_transaction_is_named_and_the_loop_can_go_on

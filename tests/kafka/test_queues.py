@@ -21,6 +21,7 @@ from ..tasks.admin.test_operating import (  # noqa: F401
     test_a_pause_holds_jobs_and_a_cancelled_one_never_runs,
     test_a_pause_that_is_the_only_instruction_outlasts_a_rewrite,
     test_a_task_that_pauses_its_worker_gives_the_reason,
+    test_finished_and_cancelled_jobs_behind_a_long_one_do_not_wait,
     test_only_the_named_retry_or_dead_job_runs,
 )
 from ..tasks.admin.test_retry_now import (  # noqa: F401

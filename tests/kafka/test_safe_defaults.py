@@ -10,9 +10,8 @@ from ..support.commands import minikafka as minikafka
 
 orders = ours.orders
 test_last_record = ours.test_the_records_before_the_last_one_are_committed
-test_some_records = ours.test_a_commit_of_some_records_confirms_only_these
-test_empty_poll = ours.test_a_poll_without_records_confirms_the_earlier_ones
-test_exit = ours.test_an_exit_with_status_0_commits_nothing
+test_some_records = ours.test_a_commit_of_some_records_acknowledges_only_these
+test_empty_poll = ours.test_a_poll_without_records_acknowledges_by_kafkas_rule
 test_earliest = ours.test_a_group_reads_old_records_and_added_partitions
 test_read_committed = ours.test_a_consumer_gets_only_committed_records
 
@@ -24,9 +23,8 @@ def servers(kafka_with_groups) -> str:
 
 @pytest.mark.long
 @pytest.mark.parametrize("ends", [ours.INTERRUPTED_ENDS, ["commit"]], ids=["interrupted", "clean"])
-@pytest.mark.parametrize("kind", [ours.Consumer, ours.ShareConsumer])
-def test_no_end_of_a_program_skips_a_record(orders, kind, ends, caplog):
-    ours.test_no_end_of_a_program_skips_a_record(orders, kind, True, ends, 3, caplog)
+def test_no_end_of_a_program_skips_a_record(orders, ends, caplog):
+    ours.test_no_end_of_a_program_skips_a_record(orders, True, ends, 3, caplog)
 
 
 def test_exit_at_end_names_an_open_transaction(orders, servers, minikafka, monkeypatch):

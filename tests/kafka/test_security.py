@@ -56,7 +56,7 @@ async def round_trip(topic: str, **options) -> None:
     values = [b"small", os.urandom(900_000)]
     async with Producer(**options) as producer:
         await asyncio.gather(*await producer.send_many(topic, values))
-    async with Consumer(topic, group_id=topic, auto_offset_reset="earliest", **options) as consumer:
+    async with Consumer(topic, group_id=topic, enable_auto_commit=True, **options) as consumer:
         assert [(await consumer.getone()).value for _ in values] == values
 
 

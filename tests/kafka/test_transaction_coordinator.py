@@ -30,7 +30,7 @@ TEMPORARY = {
     ErrorCode.COORDINATOR_NOT_AVAILABLE,
     ErrorCode.NOT_COORDINATOR,
 }
-Answer = ErrorCode | list[ErrorCode]
+type Answer = ErrorCode | list[ErrorCode]
 
 
 async def final(call: Callable[[], Awaitable[Answer]]) -> Answer:

@@ -128,7 +128,7 @@ async def test_offsets_are_committed_with_the_records(kafka, topic):
         await producer.send_many(topic, [b"0", b"1", b"2"], partition=0)
     await asyncio.to_thread(create_topics, kafka.bootstrap_servers, NewTopic(f"{topic}-copy", 2, 1))
     await copy(kafka, topic, b"0", commits=True)
-    await copy(kafka, topic, b"1", b"2", commits=False)
+    await copy(kafka, topic, b"1", commits=False)
     await copy(kafka, topic, b"1", b"2", commits=True)
     assert committed_values(kafka, f"{topic}-copy") == [b"0", b"1", b"2"]
     foreign = confluent_kafka.Consumer(
@@ -142,7 +142,7 @@ async def test_offsets_are_committed_with_the_records(kafka, topic):
 @pytest.mark.long_except("added-partitions")
 async def test_offsets_of_a_former_member_abort(kafka, topic):
     async with Consumer(
-        topic, bootstrap_servers=kafka.bootstrap_servers, group_id=topic
+        topic, bootstrap_servers=kafka.bootstrap_servers, group_id=topic, enable_auto_commit=False
     ) as consumer:
         while not consumer.assignment():
             await consumer.getmany(POLL_MS)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..client import test_worker_shares as ours
+from ..worker import test_worker_shares as ours
 
 pytestmark = pytest.mark.long
 jobs = ours.jobs

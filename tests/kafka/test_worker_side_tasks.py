@@ -2,7 +2,7 @@
 
 import pytest
 
-from ..client import test_worker_side_tasks as ours
+from ..worker import test_worker_side_tasks as ours
 from .secure_listeners import STRANGER
 
 pytestmark = pytest.mark.long

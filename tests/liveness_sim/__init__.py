@@ -14,6 +14,8 @@ plan           what a seed draws, and the bounds on slow nodes
 faults         the faults that heal before the slowness, and those that occur during it
 tolerated      the faults of docs/network.md, with their pauses
 former_leader  one more of them, in which clients move between two leaders of a partition
+reused_name    another one, in which a topic is created again beside a node that is cut off
+backlogs       checks that each partition of a share group and of a task queue gets its turn
 operations     what the clients do, and the check that nothing is lost or stored twice
 traffic        the same clients under a steady load, with the delay of each operation
 cluster        nodes with host names and default options, and the check of pauses

@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from minikafka import AdminClient, Consumer, ConsumerRecord, NewTopic, Producer, TopicPartition
+from minikafka import Consumer, ConsumerRecord, Producer, TopicPartition
 
 from ..sim.cluster import CLIENT_PORT
 from ..sim.machine import Machine
@@ -21,22 +21,27 @@ NAME = "kafka"
 
 async def former_leader(world: NetworkWorld, victim: Machine) -> None:
     """The victim is the controller: any other node has successors only after its lease."""
-    successors = [each.host for each in world.others(victim)]
     witnesses = Witnesses(world, victim)
-    await witnesses.create_topic()
     async with cut_off(world, victim, "former leader"):
         await until_replaced(world, victim)
-        world.names.addresses[NAME] = successors
+        world.names.addresses[NAME] = [each.host for each in world.others(victim)]
         witnesses.start()
         await asyncio.sleep(world.random.uniform(0.3, 1))
-        log.info("CLIENTS reach only %s", victim.name)
-        await _break_connections(world, successors)
-        world.names.addresses[NAME] = [victim.host]
-        world.network.refusing.update(successors)
-        await asyncio.sleep(world.random.uniform(0.5, 2))
-        world.network.refusing.clear()
-        world.names.addresses[NAME] = successors
-        world.excused_until_s, witnesses.is_over = world.loop.now_s, True
+        await reach_only(world, victim)
+        witnesses.is_over = True
+
+
+async def reach_only(world: NetworkWorld, victim: Machine) -> None:
+    """Let the clients reach only one node for a moment, to which NAME then leads too."""
+    log.info("CLIENTS reach only %s", victim.name)
+    successors = [each.host for each in world.others(victim)]
+    await _break_connections(world, successors)
+    world.names.addresses[NAME] = [victim.host]
+    world.network.refusing.update(successors)
+    await asyncio.sleep(world.random.uniform(0.5, 2))
+    world.network.refusing.clear()
+    world.names.addresses[NAME] = successors
+    world.excused_until_s = world.loop.now_s
 
 
 async def _break_connections(world: NetworkWorld, hosts: list[str]) -> None:
@@ -63,13 +68,6 @@ class Witnesses:
         self._partition = TopicPartition("orders", (world.partitions_led_by(former) or [0])[0])
         self._former = f"{former.name}:{CLIENT_PORT}"
         self._options = {"bootstrap_servers": f"{NAME}:{CLIENT_PORT}"}
-        replicas = {0: [each.config.node_id for each in world.others(former)]}
-        self._topic = NewTopic(f"witness-{world.loop.now_s:.0f}", replica_assignments=replicas)
-
-    async def create_topic(self) -> None:
-        """Create a topic that the former leader still reports after it was replaced."""
-        async with AdminClient(bootstrap_servers=self._former) as admin:
-            await admin.create_topics([self._topic])
 
     def start(self) -> None:
         """Start three groups and three transactional producers: each node coordinates one."""
@@ -77,17 +75,6 @@ class Witnesses:
             key = f"witness-{self._world.loop.now_s:.0f}-{number}"
             self._world.spawn(self._traffic.measure("transaction", self._transact(key)))
             self._world.spawn(self._traffic.measure("commit", self._commit(key)))
-        self._world.spawn(self._read_replaced_topic())
-
-    async def _read_replaced_topic(self) -> None:
-        name = self._topic.name
-        async with AdminClient(**self._options) as admin, Producer(**self._options) as producer:
-            await admin.delete_topics([name])
-            await admin.create_topics([self._topic])
-            await producer.send_and_wait(name, b"once")
-        async with Consumer(name, **self._options) as consumer:
-            await consumer.getone()
-            assert not await consumer.getmany(timeout_ms=10_000), "a consumer starts again"
 
     async def _transact(self, key: str) -> None:
         async with Producer(**self._options, transactional_id=key) as producer:

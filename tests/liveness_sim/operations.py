@@ -7,14 +7,14 @@ from contextlib import suppress
 from itertools import count
 
 from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer, TopicPartition
-from minikafka.client.work.runners import Tasks
 from minikafka.protocol.errors import ErrorCode
 from minikafka.tasks import Queue, QueueWorker
 from minikafka.tasks.sending import Sender
+from minikafka.worker.runners import Tasks
 
 PARTITIONS = range(3)
 PROTOCOLS = ("classic", "consumer")
-Operation = Callable[[], Awaitable[None]]
+type Operation = Callable[[], Awaitable[None]]
 
 
 class Clients:

@@ -1,7 +1,7 @@
 """What a seed draws, and how long an operation may take with it.
 
-With an even seed, a fast cluster meets two tolerated faults, one after the other. With an odd seed,
-it is slow in one of these ways, which docs/network.md states as its model:
+With an even seed, a fast cluster meets two or three tolerated faults, one after the other. With an
+odd seed, it is slow in one of these ways, which docs/network.md states as its model:
 
     mix        any of: slow flushes, pauses of processes in no fixed order, slow links
     follower   the flushes of one node take any time; it is not the controller
@@ -20,6 +20,7 @@ from ..sim.files import FLUSH_S
 from ..sim.starving import SLICES, Slices
 from .faults import EARLIER, FAILURES
 from .former_leader import former_leader
+from .reused_name import reused_name
 from .tolerated import ALONE, OVERLAPPED, SECOND_FAULTS
 
 RANGES_S = {"flush_s": (0.02, 2), "pause_s": (0.1, 1.6), "round_trip_s": (0.01, 0.2)}
@@ -39,6 +40,7 @@ UNITS = {
     "consumer join": 30,
     "topic": 40,
     "new admin": 40,
+    "each partition": 100,
     "election": 0,
     "start": 100,
 }
@@ -137,7 +139,10 @@ def draw(seed: int) -> Plan:
     random = Random(f"plan {seed}")
     if seed % 2 == 0:
         episodes = [_draw_episode(random) for _ in range(2)]
-        return Plan(episodes=episodes, adds_partitions=random.random() < 0.4)
+        plan = Plan(episodes=episodes, adds_partitions=random.random() < 0.4)
+        if random.random() < 0.2:
+            episodes.append(Episode(reused_name, hits_controller=random.random() < 0.5))
+        return plan
     plan = Plan([Slowness() for _ in range(random.choice((3, 3, 5)))])
     plan.is_secure = random.random() < 0.5
     plan.earlier = random.sample(EARLIER, random.randrange(3))

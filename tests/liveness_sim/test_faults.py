@@ -5,8 +5,7 @@ import asyncio
 import pytest
 
 from minikafka import AdminClient, Cluster, Consumer, KafkaTimeout, NewTopic, Producer
-from minikafka.broker.raft.link import ControllerUnavailable
-from minikafka.protocol.control import WhoVotes
+from minikafka.broker.raft.link import WHO_VOTES, ControllerUnavailable
 from minikafka.tasks import Queue
 from minikafka.tasks.sending import Sender
 
@@ -109,11 +108,11 @@ async def test_a_request_to_a_silent_controller_ends_with_the_next_election(worl
     first = world.controller
     asking = world.others(first)[0]
     controller = parts_of(asking.node).controller
-    await asking.process.create_task(controller.send_request(WhoVotes(), 30_000))
+    await asking.process.create_task(controller.send_request(WHO_VOTES, 30_000))
     first.lose_power()
     with pytest.raises(ControllerUnavailable):
         async with asyncio.timeout(5):
-            await asking.process.create_task(controller.send_request(WhoVotes(), 30_000))
+            await asking.process.create_task(controller.send_request(WHO_VOTES, 30_000))
 
 
 @played

@@ -209,7 +209,8 @@ async def test_a_share_consumer_works_behind_a_proxy_that_changes_the_ids(world)
             await consumer.getmany(8000)
             for partition in range(3):
                 await producer.send("orders", b"pears", partition=partition)
-                assert (await consumer.getone(5000)).partition == partition
+                consumer.acknowledge(record := await consumer.getone(5000))
+                assert record.partition == partition
 
 
 def forwarded(targets):

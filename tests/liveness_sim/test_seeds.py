@@ -8,7 +8,8 @@ from minikafka.broker.replica.lease.state import Lease
 
 from . import faults, plan
 from .former_leader import former_leader
-from .plan import Plan, Slowness, draw
+from .plan import Episode, Plan, Slowness, draw
+from .reused_name import reused_name
 from .tolerated import FAULTS, OVERLAPPED, SECOND_FAULTS
 from .world import LivenessWorld
 
@@ -34,6 +35,18 @@ def test_a_seed_that_has_found_a_fault_passes(seed):
     assert LivenessWorld(seed, draw(seed)).run() == []
 
 
+# Whether an unfair broker starves a partition depends on the timing, so one seed may miss it.
+@pytest.mark.long_except("3")
+@pytest.mark.parametrize("seed", range(1, 6))
+def test_a_healthy_cluster_serves_each_partition(seed):
+    assert LivenessWorld(seed, Plan()).run() == []
+
+
+@pytest.mark.parametrize("hits_controller", [True, False], ids=["controller", "follower"])
+def test_a_node_that_is_cut_off_serves_no_topic_whose_name_is_reused(hits_controller):
+    assert LivenessWorld(2, Plan(episodes=[Episode(reused_name, hits_controller)])).run() == []
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(2, 61, 2))
 def test_the_pauses_of_tolerated_faults_are_short(seed):
@@ -50,7 +63,7 @@ def test_the_seeds_draw_every_fault_and_every_kind_of_cluster():
 
 def test_the_seeds_draw_every_tolerated_fault_with_every_second_fault():
     episodes = [each for seed in range(2, 501, 2) for each in draw(seed).episodes]
-    assert {each.fault for each in episodes} == {*FAULTS, former_leader}
+    assert {each.fault for each in episodes} == {*FAULTS, former_leader, reused_name}
     combinations = product(OVERLAPPED, (False, True), (None, *SECOND_FAULTS), (False, True))
     assert set(combinations) <= set(episodes)
 

@@ -84,8 +84,8 @@ async def accepting_member(options):
     async with Producer(**options) as producer, AdminClient(**options) as admin:
         await producer.send_and_wait("orders", b"pears")
         await admin.alter_share_group_offsets("packers", {("orders", 0): 0})
-    member = await ShareConsumer("orders", **options, group_id="packers").start()
-    await member.getone()
+    member = ShareConsumer("orders", **options, group_id="packers", acknowledgement_mode="implicit")
+    await (await member.start()).getone()
     return member
 
 

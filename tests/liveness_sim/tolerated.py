@@ -16,7 +16,7 @@ from ..sim.names import ONE_DEAD_S
 from ..sim.transport import Transport
 from .cluster import CLIENT_HOST, NEAR_S, NetworkWorld, log
 
-SecondFault = Callable[[NetworkWorld, Machine], Awaitable[None]]
+type SecondFault = Callable[[NetworkWorld, Machine], Awaitable[None]]
 
 CLAIMS_S = 3
 """After a lost connection or a change of leader, jobs are reserved for their workers so long."""

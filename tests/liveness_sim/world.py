@@ -8,6 +8,8 @@ In each phase, all operations repeat until each has succeeded within its bound.
     failure          a node fails, mostly the controller; the clients are busy or idle then
     return           that node starts again, and its replicas catch up; then the next may fail
 
+During the slowness, or after the tolerated faults, each partition with a backlog must get its turn.
+
 After each iteration of the event loop, `Watch` and `Leases` check the nodes that have run.
 """
 
@@ -29,6 +31,7 @@ from ..sim.process import Process
 from ..sim.starving import starve, starve_at_random
 from ..sim.watch import Watch
 from ..support.parts import parts_of
+from .backlogs import Backlogs
 from .cluster import NEAR_S, NetworkWorld, log
 from .operations import Clients, Operation
 from .plan import UNITS, Plan
@@ -63,6 +66,7 @@ class LivenessWorld(NetworkWorld):
         self._is_slow = False
         self._starving: list[asyncio.Task[None]] = []
         self._clients: Clients
+        self._backlogs: Backlogs
 
     def run(self) -> list[str]:
         """Run the plan, and return the violations."""
@@ -79,6 +83,7 @@ class LivenessWorld(NetworkWorld):
         """Leave the start to the story, which gives it a bound."""
 
     async def _story(self) -> None:
+        self._backlogs = Backlogs(self.bootstrap, self.spawn)
         try:
             await (self._play_episodes() if self.plan.episodes else self._play_phases())
         except* Stopped as stopped:
@@ -96,6 +101,8 @@ class LivenessWorld(NetworkWorld):
             log.info("VICTIM %s", victim.name)
             await (fault(self, victim) if then is None else fault(self, victim, then))
         await self.check_records()
+        await self._backlogs.create()
+        await self._check_each_partition()
 
     async def _play_phases(self) -> None:
         plan = self.plan
@@ -110,8 +117,10 @@ class LivenessWorld(NetworkWorld):
         await self._phase(healing_s, is_calm=True)
         for fault in plan.earlier:
             await self._phase(healing_s, partial(self._earlier_fault, fault))
+        await self._backlogs.create()
         self._slow_down()
         await self._phase(plan.limits_s(), partial(asyncio.sleep, MIN_SLOW_S), is_calm=True)
+        await self._check_each_partition()
         for failure in plan.failures:
             await self._fail_and_return(failure)
         self._speed_up()
@@ -120,6 +129,10 @@ class LivenessWorld(NetworkWorld):
         await self._attempt("start", self._repair, healing_s)
         async with asyncio.timeout(HEALING_S):
             self.violations += await self._clients.lost_or_doubled()
+
+    async def _check_each_partition(self) -> None:
+        if "each partition" in (limits_s := self.plan.limits_s()):
+            await self._attempt("each partition", self._backlogs.serve_each_partition, limits_s)
 
     async def _earlier_fault(self, fault: Callable) -> None:
         self._inject(fault, self.random.choice(self.machines))

@@ -41,6 +41,8 @@ COPIED = (
     "hosting",
     "broker",
     "client",
+    "typed_values",
+    "worker",
     "tasks",
     "django_backend",
     "cli",

@@ -44,8 +44,9 @@ def use(config: dict[str, str], value: bytes) -> None:
     options = {"auto.offset.reset": "earliest", "isolation.level": "read_committed"}
     with Consumer.from_config(config | options | {"group.id": "billing"}) as consumer:
         consumer.subscribe([PAYMENTS.topic])
-        assert [consumer.getone(DEADLINE_MS).value for _ in range(2)] == [value, value.upper()]
-        consumer.commit()
+        records = next(consumer.batches(2, DEADLINE_MS))
+        assert [each.value for each in records] == [value, value.upper()]
+        consumer.commit(records)
 
 
 @pytest.mark.long

@@ -94,6 +94,7 @@ def play(week: Week) -> None:
         assert not any(week.cluster.stop())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("nodes", variants([1, 3], 1))
 def test_only_the_failing_job_causes_a_warning(nodes: int, tmp_path: Path):
     with (

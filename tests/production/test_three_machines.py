@@ -70,7 +70,7 @@ def test_a_restore_has_the_unfinished_jobs_and_repeats_no_other(machines: Machin
     machines.wait_for("waiting", "delayed")
 
     machines.run("systemctl stop shop-worker")
-    machines.run("minikafka topic delete minikafka-queue.orders dlq.minikafka-queue.orders")
+    machines.run("minikafka queue delete orders --yes")
     for file in ("done", "acknowledged"):
         (machines.shop / file).unlink()
     machines.follow("Restore three nodes")

@@ -10,22 +10,18 @@ from minikafka.protocol.primitives import ProtocolError
 
 
 @pytest.mark.parametrize(
-    ("peer_release", "upgraded_from", "is_refused"),
+    ("peer_release", "is_refused"),
     [
-        ("", "0.9.0", True),
-        ("0.10.2", PREVIOUS_RELEASE, True),
-        ("", PREVIOUS_RELEASE, False),
-        ("", "", False),
-        (PREVIOUS_RELEASE, "0.9.0", False),
-        ("10.0.0rc1", "0.9.0", False),
-        ("9" * 5000 + ".0.0", "", False),
+        ("", True),
+        ("0.12.3", True),
+        (PREVIOUS_RELEASE, False),
+        ("10.0.0rc1", False),
+        ("9" * 5000 + ".0.0", True),
     ],
     ids=lambda each: str(each)[:9],
 )
-def test_a_node_that_names_no_release_has_that_of_the_data_directory(
-    peer_release, upgraded_from, is_refused
-):
-    assert (refuse_release(peer_release, upgraded_from) is not None) == is_refused
+def test_a_node_needs_the_previous_release_or_a_later_one(peer_release, is_refused):
+    assert (refuse_release(peer_release) is not None) == is_refused
 
 
 def test_the_error_for_a_missing_field_says_how_to_upgrade():

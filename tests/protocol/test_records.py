@@ -6,6 +6,7 @@ import warnings
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from importlib import import_module
+from itertools import product
 
 import pytest
 from aiokafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
@@ -31,6 +32,7 @@ from minikafka.protocol.records import (
     build_batch,
     crc_matches,
     encode_varint,
+    is_valid_with_keys,
     iterate,
     iterate_batches,
     iterate_columns,
@@ -436,6 +438,49 @@ def test_hostile_bodies_raise_only_protocol_errors(body, count):
 def test_a_record_with_wrong_lengths_is_rejected(body):
     with pytest.raises(ProtocolError):
         next(iterate(_batch_of(body)))
+    assert not _is_valid_with_keys(_batch_of(body))
+
+
+@given(RECORDS)
+def test_the_check_of_keys_agrees_with_the_decoder(records):
+    has_keys = None not in [record.key for record in records]
+    assert _is_valid_with_keys(build_batch(records)) == has_keys
+    assert _is_valid_with_keys(build_batch(each._replace(key=each.key or b"") for each in records))
+
+
+@pytest.mark.parametrize("size", [0, 63, 64, 8191, 8192])
+def test_the_check_of_keys_accepts_varints_of_each_size(size):
+    data = bytes(size)
+    records = [Record(0, 10**12, b"k", None)] * size + [
+        Record(0, 10**12 + delta_ms, data, data, headers)
+        for delta_ms in (0, 63, 64, -65, 8191, 8192, 2**40)
+        for headers in ((), (("h", data),))
+    ]
+    assert _is_valid_with_keys(build_batch(records))
+    assert not _is_valid_with_keys(build_batch([*records, Record(0, 10**12, None, data)]))
+
+
+def test_the_check_of_keys_agrees_with_the_decoder_on_any_changed_byte():
+    records = [Record(0, 0, b"k", b"v"), Record(0, 64, b"", bytes(64), (("h", None),))]
+    intact = build_batch([*records, Record(0, 0, b"k", None)])
+    for position, byte in product(range(61, len(intact)), range(256)):
+        batch = bytearray(intact)
+        batch[position] = byte
+        try:
+            is_valid = None not in [record.key for record in iterate(batch)]
+        except ProtocolError:
+            is_valid = False
+        assert _is_valid_with_keys(batch) == is_valid, (position, byte)
+
+
+def test_the_check_of_keys_refuses_bytes_after_the_last_record():
+    record = "10 00 00 00 02 6b 02 76 00"
+    assert _is_valid_with_keys(_batch_of(record))
+    assert not _is_valid_with_keys(_batch_of(f"{record} {record}"))
+
+
+def _is_valid_with_keys(batch):
+    return is_valid_with_keys(batch, read_header(batch), MAX_DECOMPRESSED_BYTES)
 
 
 def _batch_of(body):

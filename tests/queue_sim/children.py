@@ -6,10 +6,10 @@ from contextlib import contextmanager
 from functools import partial
 from unittest.mock import patch
 
-from minikafka.client.work import dispatcher, handler_process
-from minikafka.client.work.calls import finish
-from minikafka.client.work.handler import CannotStartHandler, HandlerDied
-from minikafka.client.work.runners import Processes, TaskRunner, make_runner
+from minikafka.worker import dispatcher, handler_process
+from minikafka.worker.calls import finish
+from minikafka.worker.handler import CannotStartHandler, HandlerDied
+from minikafka.worker.runners import Processes, TaskRunner, make_runner
 
 from ..sim.process import PROCESS
 from .stage import Stage

@@ -15,9 +15,9 @@ from unittest.mock import patch
 from minikafka.client.consumer import Consumer
 from minikafka.client.network import retry_log
 from minikafka.client.producer import Producer
-from minikafka.client.work.in_flight import Work
-from minikafka.client.work.real_time import monotonic_s
+from minikafka.hosting.real_time import monotonic_s
 from minikafka.tasks.worker.quarantine import Quarantine
+from minikafka.worker.in_flight import Work
 
 from ..sim.loop import SimulatedLoop
 from ..sim.machine import EPOCH_MS
@@ -55,7 +55,7 @@ def simulated_environment(loop: SimulatedLoop, seed: int) -> Iterator[None]:
         patch.object(random.Random, "seed", seeded),
         # These two are part of a worker's client id.
         patch("platform.node", lambda: "host"),
-        patch("minikafka.client.work.service.os", getpid=lambda: 2),
+        patch("minikafka.worker.service.os", getpid=lambda: 2),
         # The order of a set would otherwise depend on addresses in memory.
         patch.object(Work, "__hash__", lambda work: hash(work.record[1:3])),
     ]

@@ -3,7 +3,7 @@
 import asyncio
 
 from minikafka.client.admin import ConfigResource
-from minikafka.client.work.shares.group import WINDOW
+from minikafka.client.share.group_setup import WINDOW
 from minikafka.protocol.api.elect_leaders import ElectionType
 
 from .history import ALWAYS_FAILING, Kind

@@ -20,7 +20,7 @@ from .programs import Program, SenderProgram, WorkerProgram
 from .stage import LOCK_S, log
 from .world import QueueWorld
 
-Moment = Sequence[set[ApiKey]]
+type Moment = Sequence[set[ApiKey]]
 """The moment at which a program has sent a request of each set, in this order."""
 
 ASKS_FOR_PROGRESS: Moment = (

@@ -8,9 +8,6 @@ from datetime import timedelta
 from functools import partial
 
 from minikafka.client.errors import KafkaError
-from minikafka.client.work.handler import HandlerDied
-from minikafka.client.work.lifespan_state import LifespanState, attach_state
-from minikafka.client.work.runners import Processes, Tasks
 from minikafka.protocol.api import ApiKey
 from minikafka.tasks import (
     Postpone,
@@ -22,6 +19,9 @@ from minikafka.tasks import (
     current_job,
 )
 from minikafka.tasks.sending import Sender
+from minikafka.worker.handler import HandlerDied
+from minikafka.worker.lifespan_state import LifespanState, attach_state
+from minikafka.worker.runners import Processes, Tasks
 
 from ..sim.transport import Transport
 from .calls import check_start

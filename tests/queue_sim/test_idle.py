@@ -6,9 +6,9 @@ from unittest import mock
 
 import pytest
 
-from minikafka.client.work.shares import backlog
 from minikafka.protocol.api import ApiKey
 from minikafka.tasks.worker.channel_watch import LOOK_EVERY_S
+from minikafka.worker.shares import backlog
 
 from .programs import SenderProgram, WorkerProgram
 from .stage import Setup

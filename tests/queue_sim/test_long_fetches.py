@@ -8,11 +8,11 @@ import pytest
 
 from minikafka.broker.share.sessions import ShareSession
 from minikafka.client.share.pace import HOLDING_MS
-from minikafka.client.work import dispatcher
-from minikafka.client.work.dispatcher import TURN_MS
-from minikafka.client.work.shares import backlog
 from minikafka.protocol.api import ApiKey
 from minikafka.tasks.worker.delayed_retries import DelayedRetries
+from minikafka.worker import dispatcher
+from minikafka.worker.dispatcher import TURN_MS
+from minikafka.worker.shares import backlog
 
 from .history import JobHistory, Kind
 from .programs import SenderProgram, WorkerProgram

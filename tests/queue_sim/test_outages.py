@@ -15,8 +15,8 @@ from .programs import Program, SenderProgram, WorkerProgram
 from .stage import LOCK_S, Setup
 from .world import QueueWorld
 
-Lines = dict[str, list[str]]
-Event = Callable[[QueueWorld], Awaitable[None]]
+type Lines = dict[str, list[str]]
+type Event = Callable[[QueueWorld], Awaitable[None]]
 
 
 @pytest.fixture
@@ -49,7 +49,7 @@ def start_reader(world: QueueWorld, replicas: int) -> None:
         ):
             while True:
                 await producer.send("plain", b"x")
-                await consumer.getmany(timeout_ms=1000)
+                consumer.acknowledge(await consumer.getmany(timeout_ms=1000))
                 await asyncio.sleep(1)
 
     Program(world, "reader").process.create_task(live())

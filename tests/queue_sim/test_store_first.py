@@ -157,7 +157,7 @@ def test_only_the_broker_can_keep_a_late_request_from_a_new_topic(monkeypatch, i
         with world.disturbed():
             await replace_topic_at(world, CHECKS_THE_TOPIC)
 
-    monkeypatch.setattr("minikafka.client.work.deleting.MAX_CHECK_AGE_MS", 3_600_000)
+    monkeypatch.setattr("minikafka.worker.deleting.MAX_CHECK_AGE_MS", 3_600_000)
     setup = Setup(
         partitions=1, delete_every_s=1, patience_s=PATIENCE_S, checks_topic_ids=is_checked
     )

@@ -33,7 +33,7 @@ machine     a host with its disk, clock and node
 cluster     the machines of a cluster, for `world`, `three_nodes` and tests/damage
 clients     producers, consumers and members of a group
 counting    clients that count records in transactions
-pipelining  producers that judge their first batches like librdkafka
+pipelining  producers that read responses like librdkafka
 compacted   a client that sets and deletes keys of a compacted topic in transactions
 sharing     a share group, and the client that writes its jobs
 operator    moves partitions, changes options, and recreates a topic
@@ -41,6 +41,7 @@ nemesis     injects faults
 starving    lets the nodes run only for a part of the time
 restoring   restores a backup of all nodes, while clients keep running
 world       runs a cluster with all of these, and checks safety and liveness
+overtaking  such a world, whose leaders change while batches are in flight
 runner      the command line of all simulations with seeds
 search      runs these worlds with it, for `python -m tests.sim`
 scenario    a world without clients and random faults, which a test drives step by step

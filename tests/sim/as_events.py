@@ -28,7 +28,7 @@ from .cluster_history import ClusterHistory, Commit, Send
 from .watch import GROUP
 
 LAST_READER = "last-reader"
-Records = list[tuple[int, bytes]]
+type Records = list[tuple[int, bytes]]
 
 
 class Moment(NamedTuple):

@@ -42,7 +42,7 @@ MAX_PROCESSING_S = 0.3
 STALL_AFTER_MS = 4000
 """The max.poll.interval.ms of members with the consumer protocol."""
 
-Batches = dict[TopicPartition, list[ConsumerRecord]]
+type Batches = dict[TopicPartition, list[ConsumerRecord]]
 
 
 class Client:

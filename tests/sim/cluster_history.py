@@ -11,7 +11,7 @@ from typing import Literal, NamedTuple
 
 from .share_history import Place, ShareHistory
 
-Outcome = Literal["ok", "fail", "info"]
+type Outcome = Literal["ok", "fail", "info"]
 
 
 @dataclass(slots=True)

@@ -3,6 +3,7 @@
 replaced   it commits no record that it got after its successor began, so it acknowledges none
            with acks=all
 deleted    it stops leading a deleted topic within two session timeouts of the deletion
+reused     it leads nothing while it takes the name of a new topic for that of a deleted one
 ended      it acknowledges nothing with acks=all after its lease and the extension have ended
 """
 
@@ -70,6 +71,7 @@ class Leases:
             return
         replicas = parts_of(machine.node).replicas
         self._count(replicas)
+        self._check_names(machine, newest_image)
         for each in replicas.partitions.values():
             if not each.is_leader:
                 continue
@@ -80,6 +82,16 @@ class Leases:
                 self.violations.add(f"replaced: {machine.name} commits new records of {each}")
             if each.topic_id not in newest_image.topic_names:
                 self._check_deleted(machine, replicas, each)
+
+    def _check_names(self, machine: Machine, newest_image: Any) -> None:
+        parts = parts_of(machine.node)
+        lease, topics = parts.replicas.lease, parts.controller.image.topics
+        if lease.is_suspended or machine.clock.steady_s() >= lease.end_s:
+            return
+        for name in newest_image.deleted_names & newest_image.topics.keys() & topics.keys():
+            is_old = topics[name].topic_id != newest_image.topics[name].topic_id
+            if is_old and any(each.is_leader for each in parts.replicas.partitions.values()):
+                self.violations.add(f"reused: {machine.name} serves with a deleted topic {name}")
 
     def _check_deleted(self, machine: Machine, replicas: Any, partition: Any) -> None:
         now_s = machine.clock.steady_s()

@@ -32,7 +32,7 @@ from .node_run import (
 )
 
 MAX_OPERATIONS = 3000
-Records = dict[tuple[str, int], list[tuple[int, bytes]]]
+type Records = dict[tuple[str, int], list[tuple[int, bytes]]]
 
 
 def check_node(

@@ -21,7 +21,7 @@ from minikafka.client.producer import Producer
 from minikafka.client.record import RecordMetadata
 from minikafka.protocol.topic_partition import TopicPartition
 
-from .clients import API_TIMEOUT_MS, DELIVERY_TIMEOUT_MS, RETRY_S, TOPIC, Client
+from .clients import API_TIMEOUT_MS, DELIVERY_TIMEOUT_MS, TOPIC, Client
 from .machine import EPOCH_MS
 from .sharing import JOBS
 from .watch import SCRATCH
@@ -84,7 +84,7 @@ class OperatorClient(Client):
             await admin.delete_topics([SCRATCH])
         await admin.create_topics([NewTopic(SCRATCH, 1, self.setup.replication_factor)])
         acknowledged = await self._write()
-        await self._read(acknowledged)
+        self.history.replaced += _differing(acknowledged, await self._found(acknowledged))
 
     async def _write(self) -> dict[int, bytes]:
         """Write two records; return those that were acknowledged, by offset."""
@@ -102,19 +102,6 @@ class OperatorClient(Client):
                 sent: RecordMetadata = await (await producer.send(SCRATCH, value, partition=0))
                 acknowledged[sent.offset] = value
         return acknowledged
-
-    async def _read(self, acknowledged: dict[int, bytes]) -> None:
-        """Check that each record has its acknowledged offset.
-
-        An old leader may return records of the deleted topic until its lease expires. Only
-        differences that remain are violations.
-        """
-        give_up_s = self.loop.now_s + API_TIMEOUT_MS / 1000
-        wrong = _differing(acknowledged, await self._found(acknowledged))
-        while wrong and self.loop.now_s < give_up_s:
-            await asyncio.sleep(RETRY_S)
-            wrong = _differing(acknowledged, await self._found(acknowledged))
-        self.history.replaced += wrong
 
     async def _found(self, acknowledged: dict[int, bytes]) -> dict[int, bytes]:
         """Read the topic from the beginning until all acknowledged offsets were read."""

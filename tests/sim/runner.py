@@ -45,7 +45,7 @@ class Outcome(NamedTuple):
     """Why the run was not meaningful."""
 
 
-RunSeed = Callable[[int, Namespace], Outcome]
+type RunSeed = Callable[[int, Namespace], Outcome]
 
 
 def new_parser(description: str, first: int = 1) -> ArgumentParser:

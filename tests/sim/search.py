@@ -3,20 +3,23 @@
 from argparse import Namespace
 from pathlib import Path
 
+from .overtaking import OvertakingWorld, draw_overtaking_setup
 from .runner import Outcome, new_parser, search
 from .setup import RARE_FAULTS, draw_lease_setup, draw_setup
-from .world import run_seed
+from .world import World
 
 SEEDS_FILE = Path(__file__).parent / "seeds.txt"
 
 
 def run_one(seed: int, options: Namespace) -> Outcome:
     """Run one seed. Its details are its parameters and its last events."""
-    if options.leases:
+    if options.overtaking:
+        setup = draw_overtaking_setup(seed)
+    elif options.leases:
         setup = draw_lease_setup(seed, options.nodes)
     else:
         setup = draw_setup(seed, options.nodes, options.counters, options.fault)
-    result = run_seed(setup)
+    result = (OvertakingWorld if options.overtaking else World)(setup).run()
     summary = (
         f"{result.operations} operations ({result.acknowledged} sends acknowledged), "
         f"{result.faults.total()} faults, {result.leader_changes} leaders, "
@@ -63,6 +66,12 @@ def main() -> int:
     parser.add_argument(
         "--leases", action="store_true", help="short runs, in each of which leases run out"
     )
+    parser.add_argument(
+        "--overtaking",
+        action="store_true",
+        help="short runs, in which leaders change while batches are in flight",
+    )
     parser.add_argument("--stored", action="store_true", help="run the seeds in seeds.txt first")
     options = parser.parse_args()
-    return search("sim", run_one, options, stored_seeds() if options.stored else ())
+    target = "sim ARGS=--overtaking" if options.overtaking else "sim"
+    return search(target, run_one, options, stored_seeds() if options.stored else ())

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import NamedTuple
 
-Place = tuple[int, int]
+type Place = tuple[int, int]
 """Partition and offset."""
 
 

@@ -99,7 +99,7 @@ class JobClient(Client):
                 partition = random.randrange(self.setup.shares.partitions)
                 for value in self._burst():
                     await producer.send(JOBS, value, partition=partition)
-                await producer.flush()
+                await producer.flush(raise_errors=False)
                 pause_s = MAX_BURST_PAUSE_S * random.random()
                 await asyncio.sleep(pause_s / 3)
                 if has_transactions:

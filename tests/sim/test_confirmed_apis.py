@@ -41,7 +41,7 @@ def of_partitions():
     """Yield requests, each with its version, the leader's error and that of a former leader."""
     yield fetch_request("orders", offset=5), 12, ErrorCode.OFFSET_OUT_OF_RANGE, NOT_LEADER
     after_gap = produce_request("orders", batch_of(producer=(7, 0, 5)))
-    yield after_gap, 9, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, NOT_LEADER
+    yield after_gap, 9, ErrorCode.NOT_ENOUGH_REPLICAS, NOT_LEADER
     api = list_offsets
     for timestamp in api.LATEST_TIMESTAMP, 1000:
         wanted = api.ListOffsetsRequestPartition(partition_index=0, timestamp=timestamp)

@@ -109,7 +109,7 @@ def test_a_consumer_keeps_its_position_when_a_node_reports_a_deleted_topic(group
             ids = [each.config.node_id for each in others]
             await admin.create_topics([NewTopic("orders", replica_assignments={0: ids})])
             await producer.send_and_wait("orders", b"first")
-            reading = {"group_id": group_id, "auto_offset_reset": "earliest"}
+            reading = {"group_id": group_id, "enable_auto_commit": True}
             async with Consumer("orders", **options, **reading) as consumer:
                 assert (await consumer.getone()).value == b"first"
                 if group_id:

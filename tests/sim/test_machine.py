@@ -18,7 +18,7 @@ from .loop import SimulatedLoop
 from .machine import EPOCH_MS, Machine
 
 HOST, ADDRESS = "127.0.1.1", "127.0.1.1:9092"
-Test = Callable[["Served"], Awaitable[None]]
+type Test = Callable[[Served], Awaitable[None]]
 
 
 class Served:

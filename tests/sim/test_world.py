@@ -52,6 +52,10 @@ def test_no_seed_finds_a_violation_of_transactions():
     search(*limits, "--nodes", "3", "--counters", "3")
 
 
+def test_no_seed_misleads_a_producer_like_librdkafka():
+    search("--overtaking", "--seeds", str(effort.rounds("MINIKAFKA_OVERTAKING_SEEDS", 3)))
+
+
 def test_another_seed_has_another_trace():
     def trace(seed: int) -> str:
         return run_seed(Setup(seed, safety_s=1.0)).trace_hash

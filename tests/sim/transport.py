@@ -19,8 +19,8 @@ from typing import Any
 from .link import SEGMENT_BYTES, Link, Medium
 from .process import NETWORK_CONTEXT, Process
 
-Address = tuple[str, int]
-Protocol = asyncio.BufferedProtocol | asyncio.Protocol
+type Address = tuple[str, int]
+type Protocol = asyncio.BufferedProtocol | asyncio.Protocol
 HIGH_WATER_BYTES = 192 << 10
 """Unread bytes at which a sender must pause: the buffers of the socket and of asyncio."""
 LOW_WATER_BYTES = 64 << 10

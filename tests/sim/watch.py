@@ -39,12 +39,12 @@ from .owners import Owners
 GROUP = "billing"
 """The group that reads the topic of all clients."""
 SCRATCH = "scratch"
-"""The topic that `operator` deletes and creates again."""
+"""The topic that is deleted and created again."""
 COMPACTED = "keys"
 """The topic of `compacted`, whose replicas do not have the same bytes."""
 METADATA_LOG = ("__cluster_metadata", 0)
 READ_BYTES = 1 << 20
-Name = tuple[str, int]
+type Name = tuple[str, int]
 
 
 class Committed(NamedTuple):

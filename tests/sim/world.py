@@ -245,9 +245,9 @@ class World(SimulatedCluster):
                 options["join"] = ",".join(f"{host}:{CONTROL_PORT}" for host in hosts)
         self.add_machine(self._random_for(f"node {node_id}"), **options).on_end = self._node_ended
 
-    def _make_clients(self) -> list[Client]:
+    def _client_kinds(self) -> list[type[Client]]:
         setup = self.setup
-        kinds: list[type[Client]] = [
+        return [
             *[SendingClient] * setup.producers,
             *[UnsafeClient] * setup.unsafe_producers,
             *[ReadingClient] * setup.readers,
@@ -261,6 +261,9 @@ class World(SimulatedCluster):
             *[JobClient] * bool(setup.shares.members),
             *[WorkingClient] * setup.shares.members,
         ]
+
+    def _make_clients(self) -> list[Client]:
+        setup, kinds = self.setup, self._client_kinds()
         hosts = sum(not kind.is_guest for kind in kinds)
         return [
             kind(
@@ -303,12 +306,11 @@ class World(SimulatedCluster):
         await self._until(lambda: all(each.is_ready for each in self.machines), "start", START_S)
         if self.setup.shares.members:  # First, so that each node with the topic has the configs.
             await self._as_client(self._prepare(self._configure_share_group))
-        for topic in self._topics():
-            await self._as_client(self._prepare(partial(_create_topic, topic)))
+        await self._create_topics()
         for client in self.clients:
             client.start()
         await asyncio.sleep(2)
-        await self.nemesis.run(self.setup.safety_s)
+        await self._inject_faults()
         self.nemesis.heal()
         await self._settle()
         await self._as_client(self._read_all())
@@ -325,6 +327,13 @@ class World(SimulatedCluster):
             self.nemesis.fired["restore"] += 1
             random = self._random_for("restore")
             await self._as_client(Restores(self, random, is_marked=random.random() < 0.7).run())
+
+    async def _create_topics(self) -> None:
+        for topic in self._topics():
+            await self._as_client(self._prepare(partial(_create_topic, topic)))
+
+    async def _inject_faults(self) -> None:
+        await self.nemesis.run(self.setup.safety_s)
 
     async def _as_client(self, work: Any) -> None:
         await self.loop.new_process("127.0.2.254", "admin").create_task(work)

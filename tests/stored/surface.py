@@ -78,7 +78,7 @@ DJANGO_APP = "minikafka.django_backend"
 PAGES = ("README.md", "docs/**/*.md", "tutorials/sources/*.py")
 PROTOCOL_METHODS = ("__aenter__", "__aiter__", "__enter__", "__iter__", "__await__")
 UNDOCUMENTED = "? "
-Line = tuple[str, list[str]]
+type Line = tuple[str, list[str]]
 
 
 class Manual:

@@ -112,7 +112,6 @@ class IdleGroups:
                 self._expected[group] = {kept: offset}
             with suppress(UnknownTopicOrPartition):  # A retry finds that it is deleted.
                 carry_out(partial(admin.delete_topics, ["replaced"]))
-            # The previous release relies on its tombstones being replicated before a failover.
             block_until(lambda: self._found(admin) == self._expected)
         self._trial.cluster.create_topic("replaced", 1, replicas=3)
 

@@ -1,4 +1,4 @@
-"""An application with typed tasks that runs with 0.12.0 and with this version.
+"""An application with typed tasks that runs with this version and with earlier ones.
 
     python typed_program.py send QUEUE SENDER
     python typed_program.py work QUEUE
@@ -11,11 +11,13 @@ import json
 import os
 import sys
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import StrEnum
 from pathlib import Path
+from typing import NamedTuple
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
 from pydantic import BaseModel, Field
 
@@ -42,6 +44,12 @@ class Patch(BaseModel):
     email: str | None = None
 
 
+class Bill(NamedTuple):
+    total: Decimal
+    tip: Decimal = Decimal(0)
+
+
+BERLIN = ZoneInfo("Europe/Berlin")
 ID, SEOUL = UUID(int=7), timezone(timedelta(hours=9))
 LINES = [Line(Decimal("4.50"), {"ripe"})]
 CASES = {
@@ -56,6 +64,9 @@ CASES = {
     "keys": (dict[int, Decimal], {7: Decimal("0.10")}),
     "member": (str | State, State.paid),
     "patch": (Patch, Patch(name="Ada")),
+    "named-tuple": (list[Bill], [Bill(Decimal(50), Decimal(5))]),
+    "zone": (datetime, datetime(2030, 3, 27, 9, tzinfo=BERLIN)),
+    "time-of-day": (time, time(9, tzinfo=BERLIN)),
 }
 queue = Queue(sys.argv[2], partitions=1, max_attempts=2, retry_backoff_s=0.1)
 

@@ -46,7 +46,7 @@ FIRST_SEGMENT = f"{0:020}.log"
 ABORT_MARKER = pack(">hh", 0, 0), pack(">hi", 0, 0)
 """The key (version, type) and the value (version, coordinator epoch) of the control record."""
 
-Entries = Sequence[tuple[bytes | None, bytes]]
+type Entries = Sequence[tuple[bytes | None, bytes]]
 
 
 class History(NamedTuple):

@@ -28,7 +28,7 @@ class Outcome(NamedTuple):
     err: str
 
 
-Command = Callable[..., Outcome]
+type Command = Callable[..., Outcome]
 
 
 def read_output(capfd: pytest.CaptureFixture[str]) -> tuple[str, str]:

@@ -6,7 +6,7 @@ import time
 from typing import NamedTuple
 
 from minikafka import AdminClient, ConsumerRecord, DeadLetterTopic, NewTopic, ProducerRecord, sync
-from minikafka.client.work.dead_letters.letter import Failure, copies_of
+from minikafka.worker.dead_letters.letter import Failure, copies_of
 
 NOW_MS = int(time.time() * 1000)
 HEADERS = (("trace", b"\x00"), ("trace", None), ("dead-letter.error", b"of the application"))

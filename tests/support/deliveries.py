@@ -1,7 +1,7 @@
 """Records as a share group delivers them."""
 
 from minikafka.client.record import ShareRecord
-from minikafka.client.work.shares.in_flight import ShareWork
+from minikafka.worker.shares.in_flight import ShareWork
 
 
 def delivered(offset: int, count: int = 1, topic_id: bytes = b"id") -> ShareWork:

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from minikafka import Consumer, NewTopic, Producer, ShareConsumer, Worker
+from minikafka import Consumer, NewTopic, Producer, ShareConsumer, Worker, sync
 from minikafka.tasks import Queue, QueueWorker
 from minikafka.tasks.admin.admin import Purged, PurgePlan, QueueAdmin
 from minikafka.tasks.admin.state import QueueState
@@ -73,6 +73,22 @@ class Shop:
 
     async def carry_out(self, plan: PurgePlan) -> Purged:
         return await self.admin.purge(await self.state(), plan.deletions, now_ms())
+
+
+def finish_second_of_three(queue: Queue, options: dict) -> list[str]:
+    """Leave a finished job between two waiting ones, in a share group; return their ids."""
+    task, topic = queue.task(name="send")(lambda number: None), queue.names.topic
+    jobs = [task.job(number) for number in range(3)]
+    with sync.AdminClient(**options) as admin, sync.Producer(**options) as producer:
+        admin.create_topics([NewTopic(topic, 1)])
+        admin.alter_share_group_offsets(topic, {(topic, 0): 0})
+        for job in jobs:
+            producer.send_and_wait(topic, job.envelope)
+    options = options | {"group_id": topic, "acknowledgement_mode": "explicit"}
+    with sync.ShareConsumer(topic, **options, configure_group=False) as consumer:
+        for record in [consumer.getone() for _ in jobs]:
+            consumer.acknowledge(record, "accept" if record.offset == 1 else "release")
+    return [job.id for job in jobs]
 
 
 @pytest.fixture

@@ -39,7 +39,7 @@ WITHOUT_SHORTCUT = {
 }
 """The steps of the produce shortcut, and those that a first request takes in their place."""
 
-Step = tuple[str, str]
+type Step = tuple[str, str]
 """The role of a process, "" for any; and the name of a function."""
 
 

@@ -58,7 +58,7 @@ def reference(names: str) -> str:
 def find(name: str) -> Any:
     """The class, function or module with this name."""
     module, _, member = name.partition(":")
-    if "." not in module:
+    if "." not in module and module != "sync":
         return getattr(minikafka, name)
     found = import_module(f"minikafka.{module}")
     return getattr(found, member) if member else found

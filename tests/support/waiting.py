@@ -15,7 +15,6 @@ import threading
 import time
 from collections.abc import Callable, Generator
 from contextlib import contextmanager, suppress
-from typing import TypeVar
 
 from minikafka.protocol.errors import (
     BrokerIdNotRegistered,
@@ -31,7 +30,6 @@ LOOK_EVERY_S = 0.02
 IDLE_S = 0.0003
 MAX_ATTEMPTS = 5
 
-T = TypeVar("T")
 SEARCH_TIMEOUT_S = 600
 
 

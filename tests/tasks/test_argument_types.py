@@ -32,9 +32,11 @@ from pydantic import (
 from pydantic_core import PydanticUseDefault
 
 from minikafka.tasks import Job, Queue, UnknownTask
-from minikafka.tasks.annotations import is_plain, resolved
 from minikafka.tasks.hooks import hook_arguments, hook_jobs
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES, repeated
+from minikafka.typed_values.annotations import is_plain, resolved
+
+from .typed_tasks import Patch, foreign_job, result_of
 
 ID = UUID(int=7)
 Json = typing.Union[int, list["Json"], dict[str, "Json"]]  # noqa: UP007
@@ -51,6 +53,14 @@ class Dated(typing_extensions.TypedDict):
     day: NotRequired[date]
 
 
+class Days(typing_extensions.TypedDict, extra_items=date):
+    name: str
+
+
+class Counts(typing_extensions.TypedDict, extra_items=int):
+    name: str
+
+
 class Colour(StrEnum):
     RED = "red"
 
@@ -63,11 +73,6 @@ class Order:
 
 class Login(BaseModel):
     password: SecretStr
-
-
-class Patch(BaseModel, frozen=True):
-    name: str | None = None
-    email: str | None = None
 
 
 class OwnInit(BaseModel):
@@ -97,6 +102,8 @@ class Row:
 
 
 def task_for(annotation):
+    """Return a task of this module, so that an annotation can use its names."""
+
     def echo(value):
         return value
 
@@ -104,19 +111,15 @@ def task_for(annotation):
     return Queue("typed").task(echo)
 
 
-def result_of(task, *args, **kwargs):
-    return task.queue.call(Job.parse(task.job(*args, **kwargs).envelope))
-
-
 PLAIN = [
-    *(None, int, Any, object, list, dict, "int | None", Form, Json, Tree),
+    *(None, int, Any, object, list, dict, "int | None", Form, Json, Tree, Counts),
     *(Sequence[float], Mapping[str, Any], dict[Any, Any], dict[Literal["a"], int], Literal[1, "a"]),
     *(Annotated[int, "positive"], NewType("UserId", int), TypeVar("T"), dict[TypeVar("K"), int]),
 ]
 TYPED = [
     *(UUID, bytes, set[int], tuple[int, int], dict[int, str], list[Order] | None, Colour, Dated),
     *(Literal[Colour.RED], Annotated[date, ""], NewType("Key", UUID), TypeVar("D", bound=date)),
-    Ids,
+    *(Ids, Days),
 ]
 
 
@@ -211,11 +214,6 @@ def test_so_does_that_of_a_sender_without_the_task(annotation, value, arrived, o
     assert task_for(annotation).queue.call(Job.parse(job.envelope)) == arrived
 
 
-def foreign_job(argument, **members):
-    start = json.dumps({"version": 1, "id": "a", "task": "echo", **members})[:-1]
-    return Job.parse(f'{start}, "args": [{argument}]}}'.encode())
-
-
 def test_a_decimal_gets_every_digit_from_another_language():
     text = "1234.123456789012345678"
     assert str(task_for(Decimal).queue.call(foreign_job(text))) == text
@@ -245,12 +243,15 @@ def test_a_job_of_0_12_keeps_its_meaning():
     assert task.queue.call(job(metadata={"minikafka-unconverted": [0]})) == str(ID)
 
 
-def test_the_metadata_has_only_what_a_worker_of_0_12_needs():
-    task = task_for(UUID | str)
-    assert task.job(str(ID)).metadata == {"minikafka-unconverted": [0]}
-    assert task.job(ID).metadata == task.job("seven").metadata == {}
+def test_a_string_in_a_union_needs_no_metadata():
+    assert task_for(UUID | str).job(str(ID)).metadata == {}
     name = "caf\udce9.txt"  # Pydantic has no JSON for the name of a file that is not UTF-8.
-    assert task_for(Path | str).job(name).metadata == {"minikafka-unconverted": [0]}
+    assert result_of(task_for(Path | str), name) == name
+
+
+def test_a_number_in_a_job_is_still_a_timestamp():
+    task, day = task_for(datetime), datetime(1970, 1, 2, tzinfo=UTC)
+    assert result_of(task, 86400) == task.queue.call(foreign_job(86400)) == day
 
 
 def test_an_argument_beside_a_converted_one_is_still_checked():
@@ -414,7 +415,7 @@ def test_a_worker_whose_annotation_has_lost_the_plain_type_converts_the_argument
 
 def test_the_metadata_of_another_job_does_not_prevent_a_conversion():
     task = task_for(UUID | str)
-    assert result_of(task.using(metadata=task.job(str(ID)).metadata), ID) == ID
+    assert result_of(task.using(metadata={"minikafka-unconverted": [0]}), ID) == ID
 
 
 @pytest.mark.parametrize(

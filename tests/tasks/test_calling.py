@@ -6,7 +6,7 @@ import pickle
 
 import pytest
 
-from minikafka.client.work.failure_report import describe
+from minikafka.hosting.failure_report import describe
 from minikafka.tasks import Job, Queue, UnknownTask, current_attempt
 
 

@@ -6,13 +6,14 @@ import contextlib
 import pytest
 
 from minikafka import DeadLetterTopic, Processes, Tasks, Threads
-from minikafka.client.work import lifespan_state
-from minikafka.client.work.handler import Pause, Reject, Retry
-from minikafka.client.work.lifespan_state import WATCH, LifespanEnded, LifespanState, LifespanWatch
 from minikafka.tasks import Queue, QueueWorker, current_attempt, lifespan
+from minikafka.tasks.interrupted_jobs import LifespanEnded, outcome_of
 from minikafka.tasks.lifespan import in_lifespan
 from minikafka.tasks.service import metrics
 from minikafka.tests.tasks.database_app import replaced, rest
+from minikafka.worker import lifespan_state
+from minikafka.worker.handler import Pause, Reject, Retry
+from minikafka.worker.lifespan_state import WATCH, LifespanState, LifespanWatch
 
 from ..support.waiting import DEADLINE_S, until
 
@@ -240,12 +241,12 @@ async def test_the_kit_raises_the_error_of_a_lifespan(fragile, name, queues):
 def test_only_failures_that_the_lifespan_may_explain_are_excused():
     state = LifespanState(ended_s=5)
     for error in OSError(), asyncio.CancelledError(), Retry():
-        assert isinstance(state.outcome_of(error, began_s=4), LifespanEnded)
-        assert state.outcome_of(error, began_s=6) is error
+        assert isinstance(outcome_of(error, state, began_s=4), LifespanEnded)
+        assert outcome_of(error, state, began_s=6) is error
     for error in Reject(), Pause(), KeyboardInterrupt():
-        assert state.outcome_of(error, began_s=4) is error
-    assert state.outcome_of(error := OSError(), began_s=4, is_repeat=True) is error
-    assert state.outcome_of(Retry(30), began_s=4).after_s == 30
+        assert outcome_of(error, state, began_s=4) is error
+    assert outcome_of(error := OSError(), state, began_s=4, is_repeat=True) is error
+    assert outcome_of(Retry(30), state, began_s=4).after_s == 30
 
 
 async def test_a_child_that_cannot_be_replaced_fails_the_health_check(

@@ -5,9 +5,9 @@ sender and of a worker. The judge, `portrait`, uses no `==` of those classes and
 """
 
 import dataclasses
-from collections import Counter
+from collections import Counter, namedtuple
 from collections.abc import Iterator
-from datetime import UTC, date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import IntEnum, StrEnum
 from pathlib import Path
@@ -21,8 +21,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from typing_extensions import TypedDict
 
-from minikafka.serializers import json_deserializer_for, json_serializer_for
-from minikafka.tasks import Job, Queue, UnknownTask
+from minikafka.tasks import Job, UnknownTask
+
+from .typed_tasks import in_a_job, in_a_record, task_for
 
 pytestmark = pytest.mark.slow
 
@@ -40,7 +41,10 @@ VALUES = {
         datetime(2030, 1, 31, tzinfo=UTC),
         datetime(2030, 1, 31, 9, tzinfo=timezone(timedelta(hours=9))),
         datetime(2030, 10, 27, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin")),
+        datetime(2030, 10, 27, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Paris")),
+        datetime(2030, 3, 31, 2, 30, tzinfo=ZoneInfo("Europe/Berlin")),  # The clocks skip it.
     ],
+    time: [time(9, tzinfo=ZoneInfo("Asia/Seoul")), time(9), time(9, tzinfo=UTC)],
     Path: [Path("a/b"), Path("007")],
     State: list(State),
     Level: list(Level),
@@ -72,7 +76,9 @@ def classes_of(shapes):
     defaults = st.sampled_from([None, "default", "default_factory"])
     members = st.builds(Member, st.sampled_from("abcd"), shapes, aliases, defaults)
     unique = st.lists(members, min_size=1, max_size=3, unique_by=lambda each: each.name)
-    flavours = st.sampled_from(["model", "model", "dataclass", "typed dict"])
+    flavours = st.sampled_from(
+        ["model", "model", "dataclass", "post init", "typed dict", "named tuple"]
+    )
     return st.builds(Class, flavours, st.booleans(), unique.map(tuple))
 
 
@@ -82,7 +88,9 @@ def forms_of(shapes):
 
 
 SHAPES = st.recursive(
-    st.sampled_from(list(VALUES)), lambda each: classes_of(each) | forms_of(each), max_leaves=5
+    st.sampled_from([datetime, time, *VALUES]),
+    lambda each: classes_of(each) | forms_of(each),
+    max_leaves=5,
 )
 
 
@@ -92,6 +100,7 @@ class Types:
     def __init__(self, data, is_careless=False):
         self.is_risky = False
         """Whether a value was drawn that the sender may refuse."""
+        self.has_time_of_day = False
         self._draw, self._is_careless, self._classes = data.draw, is_careless, {}
 
     def of(self, shape):
@@ -114,6 +123,7 @@ class Types:
             return self._instance(shape)
         if not isinstance(shape, Form):
             self.is_risky |= shape is pydantic.SecretStr
+            self.has_time_of_day |= shape is time
             return self._choice(VALUES[shape])
         first, count = shape.shapes[0], self._choice([1, 2, 0])
         match shape.origin:
@@ -132,7 +142,17 @@ class Types:
     def _choice(self, values):
         return values[self._draw(st.integers(0, len(values) - 1))]
 
+    def _named_tuple(self, shape):
+        required = [each for each in shape.members if not each.default]
+        optional = [each for each in shape.members if each.default]
+        names = [each.name for each in (*required, *optional)]
+        kind = namedtuple("Row", names, defaults=[self.value(each.shape) for each in optional])
+        kind.__annotations__ = {each.name: self.of(each.shape) for each in shape.members}
+        return kind
+
     def _class(self, shape):
+        if shape.flavour == "named tuple":
+            return self._named_tuple(shape)
         annotations, namespace = {}, {}
         for name, part, alias, default in shape.members:
             options = {alias: name.upper()} if alias and shape.flavour == "model" else {}
@@ -147,6 +167,9 @@ class Types:
                 namespace[name] = field(**options)
         if shape.flavour == "typed dict":
             return TypedDict("Fields", annotations)
+        if shape.flavour == "post init":
+            annotations["seed"] = dataclasses.InitVar[int]
+            namespace |= {"seed": 0, "__post_init__": keep_seed}
         namespace["__annotations__"] = annotations
         if shape.has_own_equality:
             namespace["__eq__"] = lambda *_: True
@@ -158,49 +181,43 @@ class Types:
         kind, is_dict = self.of(shape), shape.flavour == "typed dict"
         chosen = [e for e in shape.members if is_dict or not e.default or self._choice([0, 1])]
         fields = {each.name: self.value(each.shape) for each in chosen}
+        if self._is_careless and shape.flavour == "post init" and self._choice([0, 1]):
+            self.is_risky, fields["seed"] = True, 7
         if self._is_careless and self._choice(range(8)) == 7:
             self.is_risky = True
             if is_dict:
                 return fields | {"further": 1}
-            kind = type("Subclass", (kind,), {})
+            if shape.flavour != "named tuple":  # That may arrive as its base class.
+                kind = type("Subclass", (kind,), {})
         return getattr(kind, "model_construct", kind)(**fields)
 
 
-def portrait(value, path=(), shows_unset=True) -> Iterator[tuple]:
+def keep_seed(self, seed):
+    self.seeds = [seed]
+
+
+def portrait(value, path=(), is_in_job=True) -> Iterator[tuple]:
     """Yield each fact about a value: the type of each part, its text, and whether it is set."""
     yield path, "type", type(value).__name__
     if isinstance(value, pydantic.BaseModel) or dataclasses.is_dataclass(value):
         parts = vars(value).items()
-        if shows_unset and isinstance(value, pydantic.BaseModel):
+        if is_in_job and isinstance(value, pydantic.BaseModel):
             yield from (((*path, e), "set", e in value.model_fields_set) for e in vars(value))
+    elif hasattr(value, "_asdict"):
+        parts = value._asdict().items()
     elif isinstance(value, dict | list | tuple):
         parts = value.items() if isinstance(value, dict) else enumerate(value)
     else:
         parts = ()
         yield path, "text", getattr(value, "get_secret_value", value.__str__)()
+        if isinstance(value, time) or (is_in_job and isinstance(value, datetime)):
+            yield path, "zone", getattr(value.tzinfo, "key", None)
     for step, part in parts:
-        yield from portrait(part, (*path, step), shows_unset)
+        yield from portrait(part, (*path, step), is_in_job)
 
 
 def facts(value, **options):
     return set(portrait(value, **options))
-
-
-def task_for(kind):
-    def echo(value):
-        return value
-
-    echo.__annotations__["value"] = kind
-    return Queue("generated").task(echo)
-
-
-def in_a_job(kind, value):
-    task = task_for(kind)
-    return task.queue.call(Job.parse(task.job(value).envelope))
-
-
-def in_a_record(kind, value):
-    return json_deserializer_for(kind)(json_serializer_for(kind)(value))
 
 
 def with_a_typed_part(shape):
@@ -220,12 +237,13 @@ def test_a_value_arrives_unchanged_or_is_refused(carry):
         try:
             arrived = carry(kind, value)
         except TypeError as error:
-            assert types.is_risky, error  # noqa: PT017
+            may_lose_zone = carry is in_a_record and types.has_time_of_day
+            assert types.is_risky or may_lose_zone, error  # noqa: PT017
             assert not isinstance(error, UnknownTask)  # noqa: PT017
             outcomes["refused"] += 1
         else:
-            shows_unset = carry is in_a_job
-            assert facts(arrived, shows_unset=shows_unset) == facts(value, shows_unset=shows_unset)
+            is_in_job = carry is in_a_job
+            assert facts(arrived, is_in_job=is_in_job) == facts(value, is_in_job=is_in_job)
             outcomes["arrived"] += 1
 
     check()
@@ -242,7 +260,7 @@ def changes_of(shape) -> Iterator[tuple[str, Any]]:
     for default in "default", None:
         is_optional = default and shape.flavour != "typed dict"
         new = Member("new", int, None, default)
-        yield "default" if is_optional else "added", shape._replace(members=(*shape.members, new))
+        yield "default" if is_optional else "added", shape._replace(members=(new, *shape.members))
     for index, member in enumerate(shape.members):
         others = [
             ("removed", ()),

@@ -10,14 +10,14 @@ from unittest import mock
 import pytest
 
 from minikafka import AdminClient, ConsumerRecord, ShareConsumer, sync
-from minikafka.client.work.dead_letters.letter import Failure, copies_of
-from minikafka.client.work.runners import Tasks
 from minikafka.tasks import Job, Queue, QueueWorker, Reject, current_job
 from minikafka.tasks.formats.hook_log import TopicEnds, parse_checkpoint
 from minikafka.tasks.hooks import hook_jobs
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
 from minikafka.tasks.worker import hook_sender, tries
 from minikafka.testing.queue_run import RunResult
+from minikafka.worker.dead_letters.letter import Failure, copies_of
+from minikafka.worker.runners import Tasks
 
 from ..support.power_failure import lose_records
 from ..support.waiting import DEADLINE_S

@@ -19,7 +19,8 @@ async def test_a_queue_counts_its_jobs_before_and_after_the_first_worker(queue, 
     assert queue.length() == (0, 0, 0, 0)
     queue.enqueue_many(map(end.job, ["", "reject", "retry"]))
     end.using(run_after=timedelta(days=1)).enqueue("")
-    assert await queue.alength() == (3, 1, 0, 0)
+    length = await queue.alength()
+    assert (length, length.is_exact) == ((3, 1, 0, 0), True)
     await queues.arun(queue)
     expected = {"waiting": 0, "delayed": 2, "retrying": 1, "dead": 1}
     block_until(lambda: queue.length()._asdict() == expected)

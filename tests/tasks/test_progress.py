@@ -6,8 +6,8 @@ import pytest
 
 from minikafka import OffsetAndMetadata, TopicPartition
 from minikafka.client.network.requests import LATEST
-from minikafka.client.work.partitions.finished import Finished, Span, encode
 from minikafka.tasks.progress import progress_of
+from minikafka.worker.partitions.finished import Finished, Span, encode_finished
 
 P0 = TopicPartition("t", 0)
 EPOCH_ENDS = {1: 15, 3: -1}
@@ -16,7 +16,7 @@ EPOCH_ENDS = {1: 15, 3: -1}
 
 def commit(offset: int, epoch: int = -1, finished: int = 0) -> OffsetAndMetadata:
     listed = Finished(b"i" * 16, 0, (Span(epoch, offset, offset + finished),), (offset,))
-    return OffsetAndMetadata(offset, encode(listed, offset, "g", 0), epoch)
+    return OffsetAndMetadata(offset, encode_finished(listed, offset, "g", 0), epoch)
 
 
 @pytest.fixture(autouse=True)

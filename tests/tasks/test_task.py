@@ -10,8 +10,8 @@ from unittest import mock
 
 import pytest
 
-from minikafka.client.work.runners import Processes
 from minikafka.tasks import Job, Queue, QueueWorker, current_job, functions
+from minikafka.worker.runners import Processes
 
 reports = Queue("reports")
 
@@ -215,6 +215,18 @@ def test_tasks_and_their_queues_are_pickled_by_name():
     assert same == [report, reports]
     job = make_job()
     assert (job.run_after - job.enqueued_at, job.metadata) == (timedelta(days=1), {"a": 1})
+
+
+class Mailer:
+    def send[Result](self, users: Undefined, result: Result) -> Result:  # noqa: F821
+        return result
+
+
+def test_a_method_with_type_parameters_and_an_undefined_annotation_can_be_pickled(queue):
+    task = pickle.loads(pickle.dumps(queue.task(Mailer().send)))  # noqa: S301
+    assert result_of(task, ["alice"], 7) == 7
+    with pytest.raises(TypeError, match="users"):
+        task.job()
 
 
 def test_a_task_remembers_only_a_bounded_number_of_checked_calls(monkeypatch):

@@ -269,6 +269,7 @@ def test_groups_rebalance_and_survive_the_loss_of_their_coordinator(broker, topi
         topic,
         bootstrap_servers=broker.bootstrap_servers,
         group_id="readers",
+        enable_auto_commit=True,
         auto_offset_reset="earliest",
         heartbeat_interval_ms=50,
     ) as consumer:

@@ -8,6 +8,8 @@ import freezegun
 import pytest
 import time_machine
 
+from minikafka import AdminClient
+from minikafka.client.finite_consumer import FiniteConsumer
 from minikafka.protocol.errors import ErrorCode, KafkaError, MessageTooLarge
 from minikafka.sync import Producer
 from minikafka.testing import Broker, Cluster
@@ -18,6 +20,23 @@ pytestmark = pytest.mark.slow
 
 UNKNOWN_TOPIC_GRACE_MS = "minikafka.client.network.network.UNKNOWN_TOPIC_GRACE_MS"
 """How long a client waits for a topic that may be new."""
+
+
+def test_records_that_are_deleted_in_the_middle_of_a_read_give_no_partial_result(
+    broker, monkeypatch
+):
+    async def delete_after_the_first(consumer, *arguments, read=FiniteConsumer.getmany_before):
+        batches = await read(consumer, *arguments)
+        async with AdminClient(**broker.client_options) as admin:
+            await admin.delete_records({(name.topic, 0): 9 for name in batches})
+        return batches
+
+    for topic in "once", "polled":
+        for _ in range(10):
+            broker.produce(topic, bytes(700_000))
+    monkeypatch.setattr(FiniteConsumer, "getmany_before", delete_after_the_first)
+    assert [each.offset for each in broker.records("once")] == [9]
+    assert [each.offset for each in broker.wait_for_records("polled", timeout_s=DEADLINE_S)] == [9]
 
 
 def test_a_broker_returns_the_records_that_a_test_produced():

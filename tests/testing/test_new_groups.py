@@ -271,7 +271,8 @@ def test_implicit_acknowledgements_get_duplicates_again_after_a_restore(kafka):
         theirs.subscribe([JOBS])
         block_until(lambda: values.extend(m.value() for m in theirs.poll(0.05)) or fault.fired)
     kafka.restore(saved)
-    with ShareConsumer(JOBS, group_id=JOBS, **kafka.client_options) as ours:
+    options = {"group_id": JOBS, "acknowledgement_mode": "implicit"}
+    with ShareConsumer(JOBS, **options, **kafka.client_options) as ours:
 
         def is_repeated() -> bool:
             values.extend(each.value for batch in ours.getmany(20).values() for each in batch)

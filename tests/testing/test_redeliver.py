@@ -82,6 +82,7 @@ def test_an_earlier_reader_with_the_same_client_id_is_not_the_start(shop: Broker
     with Consumer("orders", auto_offset_reset="earliest", **shop.client_options) as reader:
         assert reader.getone(DEADLINE_MS).value == b"old"
     options = {"group_id": "billing", "group_protocol": protocol, **shop.client_options}
+    options["enable_auto_commit"] = True
     with Consumer("orders", auto_offset_reset="latest", **options) as consumer:
         read([consumer], lambda _: fault.groups)
         assert fault.groups == {"billing": Stage.NO_PROGRESS}

@@ -65,6 +65,17 @@ def test_a_reset_leaves_the_first_user_and_a_snapshot_has_the_others(kafka: Brok
     assert [record.value for record in kafka.records("orders")] == [b"apples"]
 
 
+def test_a_client_of_a_restored_user_continues(kafka: Broker | Cluster):
+    with AdminClient(**kafka.client_options) as admin:
+        admin.set_user("alice", "secret")
+    saved = kafka.snapshot()
+    login = {"sasl_plain_username": "alice", "sasl_plain_password": "secret"}
+    with AdminClient(**kafka.client_options | login) as alice:
+        assert alice.list_topics() == []
+        kafka.restore(saved)
+        assert alice.list_topics() == []
+
+
 @pytest.mark.parametrize("secured", [Cluster], indirect=True)
 def test_a_new_node_and_a_new_disk_get_their_files(kafka: Cluster):
     added = kafka.join()

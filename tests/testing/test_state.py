@@ -22,7 +22,8 @@ HOUR_MS = 3_600_000
 
 @pytest.fixture(scope="module")
 def shared():
-    with Broker("-c", "group.initial.rebalance.delay.ms=0") as broker:
+    one_week = "-c", "offsets.retention.minutes=10080"
+    with Broker("-c", "group.initial.rebalance.delay.ms=0", *one_week) as broker:
         yield broker
 
 
@@ -249,6 +250,7 @@ def test_a_group_expires_seven_days_after_its_last_member_missed_its_session(bro
             bootstrap_servers=broker.bootstrap_servers,
             group_id="g",
             auto_offset_reset="earliest",
+            enable_auto_commit=False,
             session_timeout_ms=450_000,
             heartbeat_interval_ms=150_000,  # Then it would join again.
         ) as consumer,

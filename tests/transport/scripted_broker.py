@@ -32,7 +32,7 @@ HANG_UP = object()
 SIZE = Struct(">i")
 TOPIC_NAMES = ("name", "topic", "topic_id")
 
-Handler = Callable[[Any], Any]
+type Handler = Callable[[Any], Any]
 
 
 def all_versions() -> list[ApiVersion]:

@@ -130,8 +130,8 @@ class Pair:
             await asyncio.sleep(0)
 
 
-Test = Callable[[Pair], Coroutine[Any, Any, None]]
-Run = Callable[[Test], None]
+type Test = Callable[[Pair], Coroutine[Any, Any, None]]
+type Run = Callable[[Test], None]
 
 
 @pytest.fixture(

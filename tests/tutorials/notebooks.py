@@ -36,8 +36,8 @@ from minikafka.testing.directories import new_directory
 from minikafka.tutorials.support.language import translated
 from minikafka.tutorials.support.workshop import file_of, finished
 
-Notebook = Any
-Cell = Any
+type Notebook = Any
+type Cell = Any
 """nbformat's dictionaries, which have no types."""
 
 TUTORIALS: Final = Path(__file__).parent.parent.parent / "tutorials"

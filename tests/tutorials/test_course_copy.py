@@ -39,7 +39,8 @@ def test_the_chapters_keep_all_links_and_each_link_has_its_target(language: str,
         before, after = (
             links_and_anchors(each)[0] for each in (original, tmp_path / original.name)
         )
-        assert len(after) == len(before), original.name
+        copied = [each for each in before if "../tests/" not in each]  # No package has the tests.
+        assert len(after) == len(copied), original.name
 
     for file in [*tmp_path.glob("*.ipynb"), *tmp_path.rglob("*.md")]:
         for link in links_and_anchors(file)[0]:

@@ -53,6 +53,7 @@ STOPPED = (
 )
 
 
+@pytest.mark.long
 def test_an_interrupted_cell_says_so_and_completes_its_import(tmp_path: Path):
     (tmp_path / "slow.py").write_text("from __main__ import stop\nstop()")
     (tmp_path / "endless.py").write_text("from __main__ import stop\nwhile True: stop()")

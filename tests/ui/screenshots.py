@@ -178,6 +178,7 @@ def show_share_group(ui: Ui, servers: str) -> None:
                     bootstrap_servers=servers,
                     client_id="worker",
                     max_poll_records=1,
+                    acknowledgement_mode="implicit",
                 )
             )
             for _ in range(3)

@@ -130,6 +130,15 @@ class SimulatedPage:
         self.until(lambda: number in self._replies)
         return self._replies.pop(number)
 
+    def create_topic(self, name: str, replicas: list[int]) -> None:
+        """Create a topic with one partition, which the first of the replicas leads."""
+
+        async def create() -> None:
+            async with AdminClient(bootstrap_servers=self.simulation.bootstrap) as admin:
+                await admin.create_topics([NewTopic(name, replica_assignments={0: replicas})])
+
+        self.until(self.simulation.loop.new_process("127.0.2.3", name).create_task(create()).done)
+
     def click(self, name: str) -> None:
         """Click a button as soon as it is there."""
         button = self.page.get_by_role("button", name=name, exact=True).first

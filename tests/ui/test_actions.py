@@ -156,6 +156,7 @@ def test_a_form_keeps_its_input_after_a_refusal(desk, view, button, action, fiel
     expect(desk.dialog.locator(f"[name={field}]")).to_have_value(text.format(desk.name))
 
 
+@pytest.mark.long
 def test_an_open_job_shows_its_present_state(desk):
     send = desk.queue("retrying")
     desk.open(f"queues/{desk.name}")
@@ -188,7 +189,6 @@ def test_waiting_leaves_out_a_cancelled_job_of_a_paused_queue(desk):
 def test_a_resend_says_why_it_skips_a_letter(desk):
     job = desk.queue().enqueue("dead")
     desk.queues.run(desk.tasks)
-    desk.tasks.cancel(job.id)
     place = {"topic": desk.topic(), "partition": "0", "offset": "7"}
     without_copy = desk.topic(suffix=".dead")
     desk.write(
@@ -202,6 +202,7 @@ def test_a_resend_says_why_it_skips_a_letter(desk):
         desk.ui.go(page, f"topics/{topic}")
         expect(page.get_by_role("heading", level=1)).to_have_text(topic)
         page.locator(".records summary").click()
+        desk.tasks.cancel(job.id)  # Only now, because a cancelled letter gets no button.
         page.get_by_role("button", name="Resend to").click()
         expect(desk.messages.locator(".message.warning")).to_contain_text(reason)
         expect(desk.messages.locator(".ok")).to_have_count(0)

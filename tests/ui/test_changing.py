@@ -153,13 +153,23 @@ async def test_only_a_plan_for_its_own_topic_deletes_records(page):
     assert len((await page.get("/api/topics/planned/messages"))["messages"]) == 1
 
 
-async def test_a_retention_limit_for_jobs_is_set_with_a_warning(page):
-    await page.request("POST", "/api/topics", {"name": "minikafka-queue.limited"})
-    path = "/api/configs/topic/minikafka-queue.limited"
-    _, result = await page.request("PATCH", path, {"retention.ms": "1000"})
-    rows = {each["name"]: each for each in await page.get(path) if each["warning"]}
-    assert rows.keys() == {"retention.ms", "retention.bytes"}
-    assert rows["retention.ms"]["value"] == "1000"
-    assert result["warnings"] == [rows["retention.ms"]["warning"]]
-    unlimited = await page.request("PATCH", path, {"retention.ms": "-1"})
-    assert unlimited == (200, {"changed": ["retention.ms"]})
+async def test_changes_that_would_lose_or_repeat_jobs_are_refused(page, shared_broker):
+    name = "minikafka-queue.guarded"
+    await page.request("POST", "/api/topics", {"name": name, "configs": {"retention.ms": "-1"}})
+    configs, group = f"/api/configs/topic/{name}", f"/api/groups/{name}"
+    planned = {"partitions": [{"topic": name, "partition": 0, "before": 1, "after": 0}]}
+    async with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
+        await admin.alter_group_offsets(name, {TopicPartition(name, 0): 1})
+        for *request, reason in (
+            ("PATCH", configs, {"retention.ms": "1000"}, "needs retention.ms=-1"),
+            ("PATCH", configs, {"retention.ms": None}, "needs retention.ms=-1"),
+            ("PATCH", configs, {"cleanup.policy": "compact"}, "needs cleanup.policy=delete"),
+            ("DELETE", group, {}, "queue delete guarded"),
+            ("POST", f"{group}/offsets", {"to": "end", "dry_run": True}, "queue purge guarded"),
+            ("POST", f"{group}/offsets", planned, "queue purge guarded"),
+        ):
+            status, value = await page.request(*request)
+            assert (status, reason in value.get("error", "")) == (400, True), value
+        assert (await admin.list_group_offsets(name))[TopicPartition(name, 0)].offset == 1
+    harmless = await page.request("PATCH", configs, {"retention.bytes": "-1"})
+    assert harmless == (200, {"changed": ["retention.bytes"]})

@@ -55,6 +55,7 @@ def create_again(desk, *values: bytes) -> None:
     desk.topic(*values)
 
 
+@pytest.mark.long
 def test_aborted_records_are_marked_and_do_not_arrive_as_new_ones(desk):
     page = open_new_records(desk, desk.topic())
     rows = page.locator(".records summary")

@@ -66,7 +66,7 @@ AFTER_CRASH = """async ([before, uncommitted, now]) => {
         events: [{ kind: "crash", member: 1, twice: before, uncommitted }],
         partitions: [{ member: 2 }], members: [{ number: 2, state: "running", has_joined: true }],
     });
-    return [name, values.twice];
+    return [name, values.twice, values.hasOthers];
 }"""
 
 
@@ -106,6 +106,7 @@ def page(ui: Ui, admin: AdminClient) -> Iterator[Page]:
     assert errors == []
 
 
+@pytest.mark.long
 def test_the_story_fits_a_projector_and_agrees_with_the_cluster(page):
     def check_layout() -> None:
         for _ in ("en", "ko"):
@@ -123,6 +124,7 @@ def test_the_story_fits_a_projector_and_agrees_with_the_cluster(page):
     assert page.evaluate("document.getAnimations().length") == 0
 
 
+@pytest.mark.long
 def test_a_label_stays_in_the_chart_wherever_its_mark_is(page):
     for _ in ("en", "ko"):
         for screen in (*SCREENS, PHONE):
@@ -184,12 +186,12 @@ def test_the_sentence_follows_from_the_state(ui):
     page.context.close()
 
 
-def test_the_sentence_after_a_crash_counts_only_the_repeats_of_that_crash(ui):
+def test_the_sentence_after_a_crash_has_the_count_and_blames_the_crash_only_for_its_own(ui):
     page = ui.open("flow")
     for before, uncommitted, now, expected in (
-        (40, 25, 40, ["recovered", 0]),
-        (40, 25, 50, ["repeated", 10]),
-        (40, 25, 90, ["repeated", 25]),
+        (40, 25, 40, ["recovered", 40, True]),
+        (0, 25, 10, ["repeated", 10, False]),
+        (0, 25, 50, ["repeated", 50, True]),
     ):
         assert page.evaluate(AFTER_CRASH, [before, uncommitted, now]) == expected
     page.context.close()

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 import pytest
-from playwright.sync_api import Browser
+from playwright.sync_api import Browser, expect
 
 from minikafka.ui.flow import run, sender
 
@@ -156,3 +156,33 @@ def test_figures_have_a_ground_of_their_own_and_bands_are_to_scale(flow):
     widths, colours = flow.page.evaluate(BANDS)
     assert widths == [10, 43, 0]
     assert colours == [["rgb(42, 95, 208)", "rgb(255, 255, 255)"]] * 3
+
+
+@pytest.mark.long
+def test_after_two_crashes_the_sentence_and_the_counts_have_one_figure(flow):
+    for action in ("add", "add", "burst"):
+        flow.request("POST", f"/api/flow/{action}")
+    flow.until(lambda: flow.page.locator(".worker.working").count() == 3)
+    for member in (1, 2):
+        flow.wait(3)
+        flow.click(f"Crash: Member {member}")
+    says(flow, "repeated")
+    flow.wait(4)
+    twice = flow.page.inner_text(".figures .twice dd")
+    assert f"but {twice} records were done twice" in flow.page.inner_text(".say")
+    assert "includes other failures" in flow.page.inner_text(".say")
+
+
+def test_the_focus_stays_on_the_button_that_adds_members_and_returns_there_after_a_crash(flow):
+    add = flow.page.get_by_role("button", name="Add a member")
+    add.focus()
+    for _ in range(4):  # The last one is too many.
+        flow.page.keyboard.press("Enter")
+        flow.wait(1)
+        expect(add).to_be_focused()
+    says(flow, "idle")
+    expect(add).to_be_disabled()
+    expect(flow.page.get_by_label("Crash: Member 4")).to_be_visible()
+    flow.page.get_by_label("Crash: Member 3").press("Enter")
+    says(flow, "crashed")
+    expect(add).to_be_focused()

@@ -78,6 +78,7 @@ def check_names(page: Page) -> None:
         assert (page.evaluate(BROKEN_WORDS, words), page.evaluate(TOO_WIDE)) == ([], []), width
 
 
+@pytest.mark.long
 def test_the_page_of_a_queue_wraps_names_between_their_words(queue_page):
     check_names(queue_page)
 

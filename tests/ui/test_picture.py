@@ -268,6 +268,7 @@ def test_a_leader_needs_the_minimum_in_sync_but_no_more_than_all_its_replicas(pa
         expect(page.locator(f".replica.leader[data-partition=orders-{index}]")).to_have_count(1)
 
 
+@pytest.mark.long
 def test_a_compacted_topic_has_cells_only_in_its_active_segment(page, admin):
     for _ in range(3):
         write(page, "carol")

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
+from minikafka import NewTopic, sync
+
 from ..support.agreement import Cluster
 from ..support.waiting import DEADLINE_MS
 from .browser import PROGRAM, Ui, double_click, start_ui
@@ -74,6 +76,7 @@ def changes_of_a_double_click(page: Page, name: str, result: Locator) -> list[st
     return paths
 
 
+@pytest.mark.long
 def test_a_double_click_on_the_overview_is_one_change(page):
     page.route("**/api/nodes", lambda route: route.fulfill(json={"id": 4}))
     for name, result, paths in (
@@ -122,7 +125,7 @@ def test_a_double_click_in_replication_is_one_change(page, ui):
     assert [each.rpartition("/")[2] for each in found] == ["pause", "pause", "messages"]
 
 
-def test_the_main_buttons_and_the_text_of_an_experiment_fit_a_small_projector(page, ui):
+def test_the_main_buttons_and_the_text_of_an_experiment_fit_a_small_projector(page, ui, cluster):
     def check(*selectors: str) -> None:
         for _ in ("en", "ko"):
             for selector in selectors:
@@ -136,6 +139,12 @@ def test_the_main_buttons_and_the_text_of_an_experiment_fit_a_small_projector(pa
     ui.go(page, "live/orders/0")
     button(page, "Write a record").click()
     check(".controls .main", ".row button", ".experiments dd", ".ledger p")
+    # The experiment has a button only if the leader is not the controller.
+    with sync.AdminClient(**cluster.client_options) as admin:
+        controller = admin.describe_quorum().leader_id
+        replicas = [*sorted(cluster.brokers.keys() - {controller}), controller]
+        admin.create_topics([NewTopic("projector", replica_assignments={0: replicas})])
+    ui.go(page, "live/projector/0")
     page.get_by_text("A follower falls behind").click()
     check(".experiments dd button", ".experiments dd")
 

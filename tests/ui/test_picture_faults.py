@@ -125,6 +125,7 @@ def test_the_picture_agrees_with_a_write_and_a_read(ui, cluster, faults):
     block_until(agrees, lambda: last)
 
 
+@pytest.mark.long
 def test_without_a_majority_no_leader_works_and_a_write_says_why(ui, cluster):
     page = ui.open(locale="ko")
     expect(page.locator(".replica.leader")).to_have_count(3)

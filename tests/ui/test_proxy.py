@@ -68,6 +68,7 @@ def kernel(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         yield
 
 
+@pytest.mark.long
 def test_pages_streams_and_links_stay_below_the_path(broker, proxy):
     with browse(broker.bootstrap_servers) as ui:
         page, root = ui.open("events"), ui.url.partition("#")[0]

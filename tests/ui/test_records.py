@@ -4,7 +4,7 @@ import asyncio
 import re
 import time
 import tracemalloc
-from itertools import pairwise
+from unittest.mock import patch
 from urllib.parse import urlencode
 
 import pytest
@@ -229,11 +229,9 @@ async def test_a_page_of_a_compacted_topic_is_full(open_ui, broker, monkeypatch)
 
 async def test_a_page_does_not_wait_at_the_end_of_the_log(page, shared_broker):
     await fill(shared_broker, "quick", [b"x"] * 30)
-    times_s = [time.perf_counter()]
-    for _ in range(5):
-        await page.get(TOPIC.format("quick"))
-        times_s.append(time.perf_counter())
-    assert min(end - begin for begin, end in pairwise(times_s)) < 0.4
+    with patch.object(records, "_Consumer", wraps=records._Consumer) as new_consumer:
+        assert len((await page.get(TOPIC.format("quick")))["messages"]) == 30
+    assert max(call.kwargs["fetch_max_wait_ms"] for call in new_consumer.call_args_list) <= 100
 
 
 async def test_an_unreadable_batch_does_not_hide_the_other_records(page, shared_broker):

@@ -1,5 +1,6 @@
 """Each step of the page Replication is a fact about its own moment."""
 
+import asyncio
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -91,6 +92,37 @@ STEPS = """async ([before, ...others]) => {
     return { sentences, dashed: dashed.map((each) => each.textContent) };
 }"""
 """Plays reports, each as the changes to the first one."""
+PATIENT = """async ([before, after]) => {
+    const { Player } = await import("./static/live/player.js");
+    const [player, { now }] = [new Player(), Date];
+    Date.now = () => 0;
+    for (const each of [before, after]) player.add(each);
+    const shown = [999, 1000].map((ms) => {
+        Date.now = () => ms;
+        return player.forward(true);
+    });
+    Date.now = now;
+    return shown;
+}"""
+"""Whether a step is shown just under a second after its report, and after a whole second."""
+TOLD = """async () => {
+    const { Guide } = await import("./static/live/guide.js");
+    const { tally } = await import("./static/live/records.js");
+    const { notice } = Guide.prototype;
+    window.told = new Map();
+    Guide.prototype.notice = function (step) {
+        const { leader, down, lacksMajority } = step.state;
+        const { waiting } = tally(step.state);
+        const { number, kind, values } = step;
+        told.set(number, { ...values, kind, leader, down, lacksMajority, waiting });
+        notice.call(this, step);
+    };
+}"""
+"""Notes the kind and the nodes of each step that the page shows."""
+HIDE = """(value) => {
+    Object.defineProperty(document, "hidden", { value, configurable: true });
+    document.dispatchEvent(new Event("visibilitychange"));
+}"""
 REPORT = {
     **{"leader": 1, "epoch": 0, "epochs": [[0, 0]], "replicas": [1, 2], "isr": [1]},
     **{"down": [], "links": [], "ends": {"1": 9, "2": 4}, "flushed": 9, "watermark": 9},
@@ -126,6 +158,7 @@ def watch(live: SimulatedPage, page: Page) -> Page:
     live.open("live/orders/0", page)
     live.until(page.get_by_text("This is the partition now").count, "the first step")
     page.get_by_label("Speed").select_option("Fast")
+    page.evaluate(TOLD)
     return page
 
 
@@ -159,15 +192,16 @@ def write(live: SimulatedPage, records: int = 1) -> None:
         live.until(lambda: len(live.acknowledged) > before, "a response")  # noqa: B023
 
 
-def produce(live: SimulatedPage, records: int, acks: int | str) -> None:
+def produce(live: SimulatedPage, records: int, acks: int | str, pause_s: float = 0) -> asyncio.Task:
     """Start a producer of which the web UI knows nothing."""
 
     async def run() -> None:
         async with Producer(bootstrap_servers=live.simulation.bootstrap, acks=acks) as producer:
             for _ in range(records):
                 await producer.send("orders", b"apples")
+                await asyncio.sleep(pause_s)
 
-    live.simulation.loop.new_process("127.0.2.2", "producer").create_task(run())
+    return live.simulation.loop.new_process("127.0.2.2", "producer").create_task(run())
 
 
 def lose_a_record(live: SimulatedPage) -> int:
@@ -199,6 +233,7 @@ def replay(live: SimulatedPage) -> None:
     live.click("Play")
 
 
+@pytest.mark.long
 def test_records_that_retention_has_deleted_are_not_lost(live):
     write(live, 16)
     start = int(re.findall(r"\d+", until_step(live, "The oldest records")["sentence"])[-1])
@@ -211,6 +246,7 @@ def test_records_that_retention_has_deleted_are_not_lost(live):
     assert not [each for each in showings(live) if "✕" in each["ledger"]]
 
 
+@pytest.mark.long
 def test_a_lost_record_and_the_next_one_at_its_offset_are_two_records(live):
     write(live)
     lose_a_record(live)
@@ -231,6 +267,7 @@ def test_a_lost_record_and_the_next_one_at_its_offset_are_two_records(live):
     assert showings(live)[0]["ledger"] == ""
 
 
+@pytest.mark.long
 def test_a_page_that_only_watches_knows_that_a_lost_record_was_acknowledged(live):
     watcher = watch(live, live.add_page())
     write(live)
@@ -273,6 +310,7 @@ def test_records_that_a_follower_asks_for_again_are_drawn_as_unconfirmed(live):
     assert found["dashed"] == ["6", "7", "8"]
 
 
+@pytest.mark.long
 def test_a_follower_fetches_no_records_that_the_leader_has_deleted(live):
     delete_what_a_follower_has_missed(live, Random(0))
     settle(live)
@@ -402,6 +440,110 @@ def test_an_unknown_partition_has_one_message(live):
     assert live.page.locator("main .state").count() == 1
 
 
+def told(page: Page) -> list[dict]:
+    return page.evaluate("[...told.values()]")
+
+
+def impossible(steps: list[dict]) -> list[dict]:
+    """Return the steps that need a leader, or a majority, which the picture does not have."""
+    of_a_leader = ("elect", "append", "flush", "replicate", "commit", "deliver", "leave", "join")
+    return [
+        each
+        for each in steps
+        if (each["kind"] in of_a_leader and each["leader"] in each["down"])
+        or (each["kind"] in ("elect", "leave", "join") and each["lacksMajority"])
+    ]
+
+
+def kill_two_under_load(live: SimulatedPage, random: Random, victims: list[int]) -> None:
+    """The first page plays in slow motion; the others are hidden during the kills."""
+    page, *hidden = live.pages
+    before = [len(told(each)) for each in live.pages]
+    page.get_by_label("Speed").select_option("Slow motion")
+    load = produce(live, 10_000, acks="all", pause_s=0.1)
+    live.wait(4)
+    write(live)
+    live.wait(random.choice([0, 3]))
+    for each in hidden:
+        each.evaluate(HIDE, True)
+    for node in victims:
+        live.request("POST", f"/api/nodes/{node}/kill")
+        live.wait(2)
+    load.cancel()
+    for each in hidden:
+        each.evaluate(HIDE, False)
+    live.wait(6)
+    assert re.search(r"\d+ s behind the cluster", page.inner_text(".sentence"))
+    page.get_by_label("Speed").select_option("Fast")
+    for each, count in zip(live.pages, before, strict=True):
+        live.until(each.locator(".sentence", has_text="No majority").count, "both kills")
+        steps = told(each)[count:]
+        stops = [step for step in steps if step["kind"] == "stop"]
+        assert impossible(steps) == []
+        assert [step["lacksMajority"] for step in stops] == [False, True]
+        assert [step["waiting"] for step in stops] == [0, 0]
+        if each is page:  # A hidden page cannot always know the order of the kills.
+            assert [step["node"] for step in stops] == victims
+            assert "append" in [step["kind"] for step in steps[: steps.index(stops[0])]]
+    for node in victims:
+        live.request("POST", f"/api/nodes/{node}/start")
+
+
+def kill_any_two_under_load(live: SimulatedPage, random: Random) -> None:
+    kill_two_under_load(live, random, random.sample(NODES, 2))
+
+
+@pytest.mark.parametrize("victims", [[1, 2], pytest.param([3, 1], marks=pytest.mark.long)], ids=str)
+def test_two_kills_under_load_are_told_in_their_order(live, victims):
+    watch(live, live.add_page())
+    kill_two_under_load(live, Random(0), victims)
+
+
+def test_a_report_that_a_kill_has_overtaken_is_told_before_it(live):
+    whole = REPORT | {"isr": [1, 2], "ends": {"1": 9, "2": 9}}
+    later = {"down": [1], "ends": {"1": 10, "2": 9}}
+    first, second = live.page.evaluate(STEPS, [whole, {"down": [1]}, later])["sentences"]
+    assert first == "Record 9 arrives at node 1, the leader."
+    assert second.startswith("Node 1, the leader, does not respond any more.")
+    late = live.page.evaluate(STEPS, [whole | {"down": [1]}, later])["sentences"]
+    assert late == ["The picture now shows a report of node 1 from before the last failure."]
+
+
+def test_a_stop_waits_a_second_for_the_last_report_of_its_node(live):
+    assert live.page.evaluate(PATIENT, [REPORT, REPORT | {"down": [1]}]) == [False, True]
+
+
+def test_a_page_that_is_behind_combines_no_states_across_a_short_stop(live):
+    states = [{"ends": {"1": end, "2": 4}, "down": [2] * (end == 20)} for end in range(10, 40)]
+    sentences = live.page.evaluate(STEPS, [REPORT, *states])["sentences"]
+    [stop] = [index for index, each in enumerate(sentences) if "does not respond" in each]
+    assert "19 arrive" in sentences[stop - 2] + sentences[stop - 1]
+    assert len(sentences) < 15
+
+
+def test_a_response_counts_although_its_leader_has_not_reported_the_record(live):
+    whole = REPORT | {"isr": [1, 2], "ends": {"1": 9, "2": 9}}
+    sent = {"records": [{"offset": 9, "epoch": 0}]}
+    found = live.page.evaluate(STEPS, [whole, sent, sent | {"down": [1]}])["sentences"]
+    assert "record 9 is acknowledged" in found[-2]
+    assert "does not respond" in found[-1]
+
+
+def test_no_link_to_the_controller_is_offered_for_a_follower_that_falls_behind(live):
+    controller = live.request("GET", "/api/cluster")["controller_id"]
+    for leader in NODES:
+        topic = f"led-by-{leader}"
+        live.create_topic(topic, [leader, *sorted(set(NODES) - {leader})])
+        live.page.goto("about:blank")
+        live.open(f"live/{topic}/0")
+        live.click("A follower falls behind +")
+        live.until_text(".experiments", "Freeze a follower")
+        text = live.page.inner_text(".experiments")
+        links = [{*map(int, pair)} for pair in re.findall(r"Cut (\d) . (\d)", text)]
+        assert links == ([] if leader == controller else [set(NODES) - {controller}])
+        assert ("cut its link" in text) == bool(links)
+
+
 def kill_during_writes(live: SimulatedPage, random: Random) -> None:
     victim = random.choice([leader_of(live), *NODES])
     live.click("Write a record")
@@ -483,6 +625,7 @@ EPISODES = (
     freeze_during_a_write,
     isolate_the_leader,
     fill_segments,
+    kill_any_two_under_load,
 )
 
 
@@ -505,6 +648,7 @@ def settle(live: SimulatedPage) -> None:
     live.until(is_still, "a healthy partition")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(each, marks=pytest.mark.long) for each in range(1, 16))]
 )
@@ -519,6 +663,7 @@ def test_steps_never_change_and_agree_with_the_logs_and_a_real_read(live, seed):
         settle(live)
         false = [[*logs.false_sentences(sentences(each), live.responses)] for each in live.pages]
         assert false == [[], []], episode.__name__
+        assert [impossible(told(each)) for each in live.pages] == [[], []], episode.__name__
         messages = live.request("GET", "/api/topics/orders/messages?partition=0&offset=0&limit=500")
         stored = {each["offset"]: each["value"]["text"] for each in messages["messages"]}
         missing = {text for text, at in live.acknowledged.items() if stored.get(at) != text}

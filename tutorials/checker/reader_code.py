@@ -19,7 +19,7 @@ MAX_ROUNDS: Final = 10_000
 MAX_PRINTED_LINES: Final = 10
 MAX_CHARACTERS: Final = 200
 
-Functions = dict[str, Any]
+type Functions = dict[str, Any]
 """The global variables of the file on one node."""
 
 

@@ -27,7 +27,7 @@ MORE_SCHEDULES: Final = 200
 """The longest search for further failures."""
 REPORT_EVERY: Final = 25
 
-Event = float | str | Story
+type Event = float | str | Story
 """The share of the search that is done, the claim of a part that holds, or the failure."""
 
 

@@ -79,15 +79,20 @@ def _results(chapter: int, file: Path) -> Iterator[list[str]]:
     if stacks:
         problem = f"The file does not finish within {TIMEOUT_S:g} seconds."
         hint = "Look for an endless loop, or for a server that an import starts."
-        raise Missing(problem, hint + line_in_stack(stacks, file))
+        raise Missing(problem, with_line(hint, lines_in_stack(stacks, file)))
     yield from map(json.loads, output.splitlines())
 
 
-def line_in_stack(stack: str, file: Path, functions: str = ".*") -> str:
-    """Return a sentence to append, with the file's innermost line in faulthandler's output."""
+def lines_in_stack(stack: str, file: Path, functions: str = ".*") -> list[int]:
+    """Return the file's lines in faulthandler's output, the innermost first."""
     name = re.escape(file.name.encode("ascii", "backslashreplace").decode())
-    found = re.search(rf'{name}", line (\d+) in ({functions})$', stack, re.MULTILINE)
-    return f" See line {found[1]}." if found else ""
+    found = re.finditer(rf'{name}", line (\d+) in ({functions})$', stack, re.MULTILINE)
+    return [int(each[1]) for each in found]
+
+
+def with_line(hint: str, lines: Sequence[int]) -> str:
+    """Return a hint that names the first of these lines, if there is one."""
+    return hint + (f" See line {lines[0]}." if lines else "")
 
 
 def start_child(arguments: Sequence[str], **options: Any) -> ChildProcess:

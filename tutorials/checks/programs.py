@@ -47,7 +47,7 @@ from ...protocol.schema import schema_of
 from ..support.stages import TASKS
 from .disk import cut_power
 from .fields import first_bad_field
-from .functions import POLL_S, kill, line_in_stack, start_child
+from .functions import POLL_S, kill, lines_in_stack, start_child, with_line
 from .loops import EndlessLoop
 from .missing import Missing, expect
 
@@ -65,6 +65,10 @@ CHUNK_BYTES: Final = 65536
 MAX_RESPONSE_BYTES: Final = 10_000_000
 CORRELATION_ID: Final = 7
 WAIT_HINT: Final = "Look for a wait that never ends."
+SLEEP_HINT: Final = (
+    "`time.sleep` keeps the lock, and so blocks all other requests. "
+    "Wait with `changed.wait_for`, which releases it."
+)
 VERSIONS: Final[dict[type, int]] = {
     ApiVersionsRequest: 0,
     MetadataRequest: 4,
@@ -198,15 +202,18 @@ class ReaderBroker:
         ends_with_traceback = lines[-2:-1] and lines[-2].startswith("  ")
         return f"{sentence} (see line {places[-1]})" if places and ends_with_traceback else sentence
 
-    def stop_and_find_line(self) -> str:
-        """End a broker that hangs; return a sentence to append, if it was in a reader's task."""
+    def stop_and_explain(self, hint: str) -> str:
+        """End a broker that hangs; return the hint, or a better one, and the reader's line."""
         if self._process is not None and self._process.stdin is not None:
             self._process.stdin.close()  # See child.py.
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self._process.wait(DEADLINE_S)
         self.kill()
         tasks = (each.rpartition(".")[2] for names in TASKS.values() for each in names)
-        return line_in_stack(self._output, self.file, "|".join(tasks))
+        lines = lines_in_stack(self._output, self.file, "|".join(tasks))
+        source = dict(enumerate(self.file.read_bytes().splitlines(), 1))
+        sleeps = [each for each in lines if b"sleep(" in source.get(each, b"")]
+        return with_line(SLEEP_HINT, sleeps) if sleeps else with_line(hint, lines)
 
     def ask(self, request: Any, hint: str = WAIT_HINT) -> Any:
         """Send a request on a new connection, and return the response; see `receive`."""
@@ -327,7 +334,7 @@ class Connection:
                 data += chunk
         except TimeoutError:
             problem = f"The broker does not answer {self._name} within {DEADLINE_S:g} seconds."
-            raise Missing(problem, hint + self._broker.stop_and_find_line()) from None
+            raise Missing(problem, self._broker.stop_and_explain(hint)) from None
         except ConnectionError:
             time.sleep(0.1)  # The broker may still be writing the reason.
             self._broker.kill()  # Then all that it has written is read.

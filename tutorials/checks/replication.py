@@ -336,7 +336,7 @@ def _wait_for_copy(follower: ReaderBroker, value: str, hint: str) -> None:
     try:
         wait_until(has_value, f"The follower does not copy {value!r} from its leader.", hint)
     except Missing as missing:
-        missing.hint += follower.stop_and_find_line()
+        missing.hint = follower.stop_and_explain(missing.hint)
         raise
 
 

@@ -25,7 +25,7 @@ class Member:
         self.reading = asyncio.create_task(self.read())
 
     async def read(self) -> None:
-        """Print each record. Asking for more records lets the consumer commit the earlier ones."""
+        """Print each record, and acknowledge it, so that the consumer commits it."""
         async with self.consumer:
             while not self.is_leaving:
                 batches = await self.consumer.getmany(timeout_ms=200)
@@ -33,8 +33,8 @@ class Member:
                     for record in records:
                         order, partition = record.value.decode(), record.partition
                         print(f"  {self.name} reads {order} from partition {partition}")
+                        self.consumer.acknowledge(record)
                         self.read_count += 1
-            await self.consumer.commit()  # Without this, the next member repeats the last records.
 
     async def leave(self) -> None:
         """Stop reading, and leave the group."""

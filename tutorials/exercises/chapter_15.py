@@ -7,7 +7,7 @@ from ..checks.missing import expect
 
 SUBJECT: Final = "orders-value"
 
-SchemaRegistryClient = Any
+type SchemaRegistryClient = Any
 """That of confluent-kafka, which only the notebooks need."""
 
 

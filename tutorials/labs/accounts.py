@@ -16,8 +16,8 @@ from typing import Final, Literal
 
 from .outcomes import ANSWERED, FAILED, REFUSED, TIMED_OUT, UNSENT, Outcomes
 
-Mode = Literal["direct", "queued"]
-Finished = Mapping[str, tuple[float, int]]
+type Mode = Literal["direct", "queued"]
+type Finished = Mapping[str, tuple[float, int]]
 """The result of Sink.finished: by id, the monotonic time in seconds, and the deliveries."""
 
 LATE_S: Final = 0.05

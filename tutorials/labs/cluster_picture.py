@@ -15,8 +15,8 @@ from typing import Any, Final
 from .cluster_view import BrokerView, ClusterView, ReplicaView
 from .pictures import FINISHED, OFFERED, WARNING, new_figure, save
 
-Axes = Any
-Figure = Any
+type Axes = Any
+type Figure = Any
 
 COLORS: Final = ("#1f77b4", "#e08e45", "#2ca02c", "#8e5ea2", "#c0392b", "#5b8c8c", "#b58900")
 BOX_WIDTH: Final = 1.0

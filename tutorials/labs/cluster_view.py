@@ -16,7 +16,7 @@ from typing import Literal
 from ...client.cluster import Cluster, Partition
 from ...client.errors import KafkaError
 
-Role = Literal["leader", "in sync", "behind"]
+type Role = Literal["leader", "in sync", "behind"]
 
 
 @dataclass(frozen=True, slots=True)

@@ -40,7 +40,7 @@ RESPONSES: Final = {
     for status, reason in REASONS.items()
 }
 
-Answer = Callable[["Exchange"], None]
+type Answer = Callable[[Exchange], None]
 """A function that processes a request, and calls its respond() once, immediately or later."""
 
 

@@ -8,6 +8,9 @@ Generator, service and workers are separate processes, and so is the broker, whi
 starts. Each request occupies one of `slots` while it is processed. Both runs have the same number
 of slots; by default, the service can process half of the load. At the end, accounts.py compares
 the response to each request with the sink, which lists the processed requests.
+
+Each worker has one partition, which gets requests in proportion to the worker's slots. With equal
+shares, a worker with fewer slots would still be busy when the others are idle.
 """
 
 import asyncio
@@ -38,7 +41,7 @@ STALL_S: Final = 60.0
 A group needs less time to detect a failed member and to reassign its partitions.
 """
 
-Progress = Callable[[str, int, int], None]
+type Progress = Callable[[str, int, int], None]
 """A function that shows the progress: (label, number of processed requests, total)."""
 
 
@@ -56,7 +59,6 @@ class Plan:
     slots: int = 0
     backlog: int = 20_000
     workers: int = 2
-    partitions: int = 4
     jmeter: str | None = None
 
     @property
@@ -77,7 +79,7 @@ class Plan:
     def worker_slots(self) -> list[int]:
         """Return the number of slots of each worker; there are no more workers than slots."""
         count = min(self.workers, self.slot_count)
-        return [self.slot_count // count + (n < self.slot_count % count) for n in range(count)]
+        return [len(range(n, self.slot_count, count)) for n in range(count)]
 
 
 class Run:
@@ -128,16 +130,16 @@ class Run:
 
     async def _start(self) -> None:
         plan, sink = self._plan, str(self._directory / "sink.db")
-        work_s = plan.work_ms / 1000
+        work_s, shares = plan.work_ms / 1000, plan.worker_slots()
         if self._mode == "queued":
-            await self._create_topic()
-            for index, slots in enumerate(plan.worker_slots()):
-                member = DrainSettings(self._bootstrap, slots, work_s, sink)
+            await self._create_topic(len(shares))
+            for index, slots in enumerate(shares):
+                member = DrainSettings(self._bootstrap, index, slots, work_s, sink)
                 log = self._directory / f"drain-{index}.log"
                 self._members.append(Child("drain", member, log))
                 await self._members[-1].start()
         service = ServiceSettings(
-            self._mode, plan.slot_count, work_s, plan.backlog, sink, self._bootstrap
+            self._mode, plan.slot_count, work_s, plan.backlog, sink, self._bootstrap, len(shares)
         )
         self._service = Child("service", service, self._directory / "service.log")
         port = int(await self._service.start())
@@ -149,8 +151,8 @@ class Run:
             self._generator = Child("generator", GeneratorSettings(*load), log)
         await self._generator.start()
 
-    async def _create_topic(self) -> None:
-        topic = NewTopic(TOPIC, num_partitions=self._plan.partitions)
+    async def _create_topic(self, partitions: int) -> None:
+        topic = NewTopic(TOPIC, num_partitions=partitions)
         async with AdminClient(bootstrap_servers=self._bootstrap) as admin:
             await admin.create_topics([topic])
 

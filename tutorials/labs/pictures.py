@@ -5,7 +5,6 @@ so the labs run without it.
 """
 
 import importlib.util
-import textwrap
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -14,7 +13,7 @@ from .accounts import Report
 from .cell import LATE_S, Series, Spread
 from .load_levelling import Plan
 
-Axes = Any
+type Axes = Any
 Figure = Any
 """Stands for matplotlib's type, which type checkers know only in part."""
 
@@ -23,7 +22,6 @@ ANSWERED: Final = "#1f77b4"
 FINISHED: Final = "#2ca02c"
 WARNING: Final = "#c0392b"
 DPI: Final = 130
-CAPTION_COLUMNS: Final = 125
 LATE_PERCENT: Final = 1.0
 WAY_COLORS: Final = {
     "single thread": "#8a8a8a",
@@ -186,9 +184,8 @@ def save(figure: Figure, lesson: str, warnings: Sequence[str], stem: Path) -> li
     Returns the files.
     """
     if warnings:
-        lines = [line for each in warnings for line in textwrap.wrap(each, CAPTION_COLUMNS)]
-        figure.suptitle("\n".join(lines), color=WARNING, fontsize="small")
-    figure.supxlabel("\n".join(textwrap.wrap(lesson, CAPTION_COLUMNS)), fontsize="medium")
+        figure.suptitle("\n".join(warnings), color=WARNING, fontsize="small", wrap=True)
+    figure.supxlabel(lesson, fontsize="medium", wrap=True)
     stem.parent.mkdir(parents=True, exist_ok=True)
     files = [stem.with_suffix(f".{ending}") for ending in ENDINGS]
     for file in files:

@@ -17,6 +17,7 @@ timing out, but as many are lost.
 import asyncio
 from collections import deque
 from dataclasses import dataclass
+from itertools import cycle
 from pathlib import Path
 from typing import Final
 
@@ -40,6 +41,7 @@ class ServiceSettings:
     backlog: int
     sink: str
     bootstrap: str = ""
+    partitions: int = 1
     port: int = 0
 
 
@@ -87,9 +89,11 @@ class DirectService:
 class QueuedService:
     """Responds when all in-sync replicas of the topic have the request."""
 
-    def __init__(self, producer: Producer) -> None:
+    def __init__(self, settings: ServiceSettings, producer: Producer) -> None:
         self._loop = asyncio.get_running_loop()
         self._producer = producer
+        self._partitions = cycle(slot % settings.partitions for slot in range(settings.slots))
+        """The partition of each slot's worker, in turn."""
         self._tasks: set[asyncio.Task[None]] = set()
 
     def answer(self, exchange: Exchange) -> None:
@@ -102,9 +106,9 @@ class QueuedService:
         task.add_done_callback(self._tasks.discard)
 
     async def _produce(self, exchange: Exchange) -> None:
-        body = exchange.body
+        body, partition = exchange.body, next(self._partitions)
         try:
-            await self._producer.send_and_wait(TOPIC, body, key=body)
+            await self._producer.send_and_wait(TOPIC, body, key=body, partition=partition)
         except KafkaError:
             exchange.respond(503)
         else:
@@ -125,7 +129,7 @@ async def run(settings: ServiceSettings) -> None:
         sink.close()
     else:
         async with Producer(bootstrap_servers=settings.bootstrap) as producer:
-            listener = Listener(QueuedService(producer).answer, settings.port)
+            listener = Listener(QueuedService(settings, producer).answer, settings.port)
             child.say_ready(str(listener.port))
             await stopped.wait()
     listener.close()

@@ -20,10 +20,10 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Final, Literal
 
 from ...client.record import ConsumerRecord
-from ...client.work.runners import Concurrency, Inline, Pool, Processes
+from ...worker.runners import Concurrency, Inline, Pool, Processes
 from .journal import pack
 
-Kind = Literal["printing", "waiting", "computing", "console", "network"]
+type Kind = Literal["printing", "waiting", "computing", "console", "network"]
 Way = Literal["single thread", "five threads a record", "pool", "processes"]
 
 COUNTS: Final = 1001

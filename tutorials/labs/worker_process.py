@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from ...client.consumer import Consumer
-from ...client.worker import Worker
+from ...worker.worker import Worker
 from . import child
 from .work import Handler, Kind, Way, concurrency_of, parts_of
 

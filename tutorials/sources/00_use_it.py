@@ -220,7 +220,6 @@ def member(topic, group, **options):
         topic,
         bootstrap_servers=servers,
         group_id=f"{topic}-{group}",
-        enable_auto_commit=False,
         heartbeat_interval_ms=100,  # learn of new members quickly
         **options,
     ).start()
@@ -254,6 +253,9 @@ and memory, and makes the recovery from a failure slower.
 A member **commits** an offset to tell the broker where its group continues. After a restart or a
 rebalance, the next member starts there. The **lag** of a group is the number of records after its
 committed offset: the work that is waiting.
+
+Only your program knows when a record is finished, so it says so with `acknowledge`. minikafka's
+consumer commits nothing else.
 """
 
 
@@ -265,8 +267,9 @@ def lag(topic, consumer):
 
 def process(consumer, records):
     for _ in range(records):
-        consumer.getone()  # a real program would send the e-mail here
-    consumer.commit()
+        record = consumer.getone()  # a real program would send the e-mail here
+        consumer.acknowledge(record)
+    consumer.commit()  # now, so that we see the new lag at once
 
 
 topic = new_topic(partitions=1)
@@ -284,11 +287,11 @@ with member(topic, "billing") as cat:
 # %% [markdown]
 """
 Members of one group share the records. Different groups each get all of them, and have their own
-committed offsets. ben and cat have not committed, so their groups will get these records again.
+committed offsets. ben and cat have not acknowledged their records, so their groups will get
+them again.
 
-Without `enable_auto_commit=False`, a consumer also commits by itself, but only the records after
-which your program has asked for more. The end of `for record in consumer.until_end()` counts
-as such a request. A program that stops in another way calls `commit()` after its last record.
+Without `commit()`, the consumer commits the acknowledged records every five seconds, and when it
+closes. If you forget `acknowledge`, the next read raises an error.
 
 ## A slow consumer
 
@@ -336,8 +339,9 @@ with member(topic, "mail", max_poll_interval_ms=2000) as ann:
     record = ann.getone()
     print("ann sends the e-mail for", record.value)  # and hangs: she asks for no more records
     with member(topic, "mail") as ben:
-        print("ben sends the e-mail for", ben.getone().value)  # when ann has lost the partition
-        ben.commit()
+        again = ben.getone()  # when ann has lost the partition
+        print("ben sends the e-mail for", again.value)
+        ben.acknowledge(again)
     try:
         ann.commit(record)
     except KafkaError as error:
@@ -404,8 +408,9 @@ While they wait, they are stored in the broker, and survive a restart of the wor
 - **The same model.** Topics, keys, groups and commits work as shown here. Kafka writes the names of
   settings with dots, as in `group.id`. `kafka-consumer-groups.sh --describe` shows the lag, as
   `minikafka group describe` does.
-- **Most other clients start at the end.** By default, their new groups skip the records that are
-  already there. [Chapter 16](16_everyday_problems.ipynb#records-that-are-never-processed) shows it.
+- **Most other clients have no `acknowledge`, and start at the end.** By default, they commit each
+  record that they have returned, and their new groups skip the records that are already there.
+  [Chapter 16](16_everyday_problems.ipynb#records-that-are-never-processed) shows both.
 - **Clients hash keys differently.** The Java client and minikafka's use murmur2. confluent-kafka
   uses CRC32, unless you set `partitioner=murmur2_random`. If you mix them, one key can end up in
   two partitions.

@@ -327,7 +327,7 @@ with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
     admin.incremental_alter_configs({ConfigResource.topic("orders"): [change]})
 
 deadline = time.monotonic() + 10
-while int(segments()[0].stem) == 0 and time.monotonic() < deadline:
+while sum(map(written.get, segments()[1:])) >= 150_000 and time.monotonic() < deadline:
     time.sleep(0.1)
 draw_segments(after, sizes(), "after retention.bytes=150000")
 

@@ -383,7 +383,9 @@ In the next chapter, consumers save their offsets in your broker.
   at least once if you finish all records before the next `poll`. confluent-kafka saves them in the
   background, even for a record that you are still processing, so a crash can lose it. Both also
   save them in `close`, even if the last record has failed. To be safe, turn this off and commit
-  after processing. minikafka's client saves an offset only when you ask for more, or call `commit`.
+  after processing. minikafka's client differs, because a request for more records does not prove
+  that the earlier ones are finished: they may still wait in a list, or in a pool of threads. It
+  saves only the offsets of records that your program has passed to `acknowledge`.
 - **Without a saved offset, a consumer starts at the end** (`auto.offset.reset=latest`), and never
   gets the earlier records. minikafka's client starts at the oldest one.
   [Chapter 16](16_everyday_problems.ipynb#records-that-are-never-processed) shows both losses.

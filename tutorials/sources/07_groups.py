@@ -536,9 +536,9 @@ side by side for a while, so both must be able to read all records (chapter 15).
   repeats it. Clients call a function of yours at this moment (`on_revoke` in confluent-kafka).
 - **A restart needs no rebalance** if each member has a fixed `group.instance.id`. Such a *static
   member* gets its partitions back if it returns within the session timeout.
-- **Committed offsets expire** when a group has been empty for seven days
+- **In Kafka, committed offsets expire** when a group has been empty for seven days
   (`offsets.retention.minutes`). It then starts where `auto.offset.reset` says, by default at the
-  end.
+  end. minikafka has no such time limit unless you set the option.
 
 ## Exercises
 

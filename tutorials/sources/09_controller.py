@@ -487,7 +487,7 @@ and has buttons that kill brokers. Kill the controller: another voter takes over
 *Events* lists the decisions with their reasons. Then kill a second broker, and compare what happens
 with exercise 3. The next chapter kills brokers while a producer writes.
 
-The repository's folder `tests/broker/raft/scripts` has [fifteen scripts](../docs/controller.md)
+The repository has [fifteen scripts](../tests/broker/raft/scripts/README.md)
 that show every message of one case each, such as a split vote or diverging logs.
 If you build the documentation site, it has [a simulated election](../docs/browser.md#controller).
 

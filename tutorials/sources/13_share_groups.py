@@ -63,9 +63,9 @@ def new_queue(configs=None):
     """Create a topic, set the configs of the group with its name, and return the name."""
     name = f"mails-{uuid.uuid4().hex[:8]}"
     admin.create_topics([NewTopic(name, 1, 1)])
-    configs = {"share.auto.offset.reset": "earliest", **(configs or {})}
-    changes = [ConfigChange(key, str(value)) for key, value in configs.items()]
-    admin.incremental_alter_configs({ConfigResource.group(name): changes})
+    if configs:
+        changes = [ConfigChange(key, str(value)) for key, value in configs.items()]
+        admin.incremental_alter_configs({ConfigResource.group(name): changes})
     return name
 
 
@@ -86,6 +86,7 @@ async def experiment(kind, name, count=40, slow_s=1, **options):
                 start_s = time.monotonic() - began_s
                 await asyncio.sleep(slow_s if record.offset == SLOW else 0.05)
                 jobs.append(Job(record.offset, worker, start_s, time.monotonic() - began_s))
+                consumer.acknowledge(record)
 
     async with asyncio.TaskGroup() as tasks:
         workers = [tasks.create_task(work(number)) for number in range(20)]
@@ -153,9 +154,6 @@ Each bar is a record, and the red one is slow. In the share group, it occupies o
 others continue with the later records. Unless your computer is busy, they finish first, and the
 whole run takes little more than the slow record.
 
-(`new_queue` sets `share.auto.offset.reset` to `earliest`. Without this config, a new share group
-starts at the end of the log, and skips the records that are already there.)
-
 ## Locks and acknowledgements
 
 Why do two members not get the same record? The leader of the partition **locks** a record for the
@@ -168,8 +166,8 @@ record, in one of three ways:
 | **releases** it | another attempt may succeed | delivers it again, to any member |
 | **rejects** it | no attempt will succeed | gives it up |
 
-In the experiment, the loop accepted each record when it asked for the next one. Now we acknowledge
-by hand. ann and ben take one record each, and ann releases hers. Which record does ben get next?
+In the experiment, `acknowledge(record)` accepted each record. Now ann and ben take one record each,
+and ann releases hers. Which record does ben get next?
 """
 
 
@@ -243,8 +241,8 @@ async with member(name) as ann:
 # %% [markdown]
 """
 Yes. After five deliveries (`share.delivery.count.limit`), the broker gives the record up. It stays
-in the log, but this group skips it. To keep such records for a later look, give the group a
-[dead letter topic](../docs/share-groups.md#dead-letters).
+in the log, but this group skips it. For a later look, the broker copies it to the group's
+[dead letter topic](../docs/share-groups.md#dead-letters), which `ShareConsumer` has set up.
 
 ## The window
 
@@ -346,6 +344,9 @@ For your own program, one table says
   Kafka"). The Java class is `KafkaShareConsumer`, and not every other client has one.
 - **The defaults are the same**: locks of 30 s, five deliveries, a window of 2,000 records, and up
   to 200 members.
+- **Java's client does not set up a new group.** The group then starts at the end of the log, unless
+  you set `share.auto.offset.reset` to `earliest`, and it has no dead letter topic. By default, that
+  client also accepts records as soon as you ask for more.
 - **A member gets whole batches** by default, even if they have more than `max.poll.records` or
   reach beyond the window. To spread slow jobs evenly, set `share.acquire.mode=record_limit`.
 

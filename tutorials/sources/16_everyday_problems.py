@@ -110,6 +110,7 @@ def run_consumer(topic, group):
     with Consumer(topic, bootstrap_servers=broker.bootstrap_servers, group_id=group) as consumer:
         for record in consumer.until_end():
             values.append(record.value.decode())  # a real program would send the e-mail here
+            consumer.acknowledge(record)
     return values
 
 
@@ -178,27 +179,29 @@ assert tried == [b"apples", b"figs"]
 1. **A new group starts at the end** (`auto.offset.reset=latest`), after the existing records.
 2. **`close` commits all that the consumer has returned**, so nobody tries the apples again.
 
-The Java client, kafka-python and aiokafka do both, too.
+The Java client, kafka-python and aiokafka do both, too. Their automatic commits also cover records
+that still wait in your list or your pool of threads, so a crash loses those.
 
 **The cure.** Set `auto.offset.reset=earliest` and `enable.auto.commit=false`, and commit after
-processing. minikafka's client needs neither option. It counts a record as processed only when the
-program asks for more, or calls `commit`:
+processing. minikafka's client needs neither option. It cannot know either when a record is
+finished, so it commits only what the program has acknowledged:
 """
 
 # %%
 fruit, tried = new_topic("apples", "figs"), []
 for is_sent in (False, True, True):
     with Consumer(fruit, bootstrap_servers=broker.bootstrap_servers, group_id=fruit) as consumer:
-        tried.append(consumer.getone().value)
+        record = consumer.getone()
+        tried.append(record.value)
         if is_sent:
-            consumer.commit()
+            consumer.acknowledge(record)
 print("three runs try:", tried)
 assert tried == [b"apples", b"apples", b"figs"]
 
 # %% [markdown]
 """
-The second run repeats the record that has failed. So a program that ends has to commit its last
-record, or it gets that record again.
+The second run repeats the record that has failed. The guide shows the same with
+[a pool of threads](../docs/client.md#a-pool-of-threads).
 
 ## Old records are still there
 

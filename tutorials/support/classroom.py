@@ -25,7 +25,6 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from ...client.work.runners import Threads
 from ...hosting.layout import HOST
 from ...hosting.side_server import CannotServe
 from ...sync import Consumer
@@ -35,6 +34,7 @@ from ...testing.cluster import Cluster
 from ...ui.guard import URL_VARIABLE
 from ...ui.listener import Listener
 from ...ui.process import UiProcess
+from ...worker.runners import Threads
 from .directories import disk_directory
 
 BLUE: Final = "#1f77b4"

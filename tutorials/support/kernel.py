@@ -107,7 +107,7 @@ def _interrupt_next_call(frame: FrameType, event: str, _: object) -> None:
         _interrupt(signal.SIGINT, frame)
 
 
-def _repeat_ignored_interrupt(ignored: "sys.UnraisableHookArgs") -> None:
+def _repeat_ignored_interrupt(ignored: sys.UnraisableHookArgs) -> None:
     """Try again if SIGINT has hit a finalizer, whose exceptions Python ignores."""
     if ignored.exc_type is KeyboardInterrupt:
         sys.setprofile(_interrupt_next_call)

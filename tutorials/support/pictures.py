@@ -24,8 +24,8 @@ from typing import Any, Final, NamedTuple
 
 from .classroom import BLUE, GREEN, GREY, ORANGE, RED
 
-Axes = Any
-Figure = Any
+type Axes = Any
+type Figure = Any
 """matplotlib's own types are unknown to a type checker."""
 
 PALE: Final = "#e8e8e8"

@@ -86,7 +86,6 @@ class Member(RebalanceListener):
             enable_auto_commit=False,
             auto_offset_reset="earliest",
             isolation_level="read_uncommitted",  # The page counts the lag from the high watermark.
-            allow_auto_create_topics=False,
             session_timeout_ms=SESSION_TIMEOUT_MS,
             heartbeat_interval_ms=HEARTBEAT_INTERVAL_MS,
             request_timeout_ms=REQUEST_TIMEOUT_MS,

@@ -94,7 +94,7 @@ export class Table {
     const shown = found.slice(begin, begin + PAGE_ROWS);
     return h("div", { class: "table" },
       h("div", { class: "bar" },
-        this.#textOf && rows.length > 8 && this.#searchField(),
+        this.#textOf && (rows.length > 8 || this.#text !== "") && this.#searchField(),
         pages > 1 && this.#pager(begin, shown.length, found.length, pages)),
       h("div", { class: "scroll" },
         h("table", null,
@@ -138,6 +138,7 @@ export class Table {
   #searchField() {
     return h("input", {
       type: "search",
+      value: this.#text, // A table that had no rows for a while gets a new field.
       placeholder: t("search"),
       "aria-label": t("search"),
       oninput: (event) => {

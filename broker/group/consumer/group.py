@@ -139,7 +139,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember, ConsumerHeartbeat]):
     def __init__(
         self,
         group_id: str,
-        image: "Image",
+        image: Image,
         settings: Callable[[], Settings],
         assignors: Sequence[str],
     ) -> None:

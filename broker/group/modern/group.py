@@ -152,7 +152,7 @@ class ModernGroup[MemberT: ModernMember, HeartbeatT: Heartbeat](AnyGroup):
     """Kafka's name of the kind, which is also the protocol type."""
     record_types: ClassVar[RecordTypes]
 
-    def __init__(self, group_id: str, image: "Image", settings: Callable[[], Settings]) -> None:
+    def __init__(self, group_id: str, image: Image, settings: Callable[[], Settings]) -> None:
         self.group_id = group_id
         self.members: dict[str, MemberT] = {}
         self.epoch = self.assignment_epoch = FIRST_EPOCH

@@ -47,7 +47,7 @@ class ShareGroup(ModernGroup[ModernMember, Heartbeat]):
     group_type = "share"
     record_types = RECORD_TYPES
 
-    def __init__(self, group_id: str, image: "Image", settings: Callable[[], Settings]) -> None:
+    def __init__(self, group_id: str, image: Image, settings: Callable[[], Settings]) -> None:
         super().__init__(group_id, image, settings)
         self.initializing: set[PartitionId] = set()
         self.initialized: set[PartitionId] = set()

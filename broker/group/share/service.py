@@ -13,7 +13,7 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Mapping, Sequence
 from functools import partial
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from ....protocol.errors import ErrorCode, Refusal
@@ -34,7 +34,6 @@ FIRST_STATE_EPOCH = 0
 """With this epoch, an initialization never replaces a state, however late it arrives."""
 RETRY_S = 1.0
 
-T = TypeVar("T")
 
 log = logging.getLogger("minikafka.group")
 
@@ -160,7 +159,7 @@ class ShareGroups(ModernGroups[ShareGroup]):
             self._parts.config.group_share_max_size,
         )
 
-    def _start(self, shard: GroupShard, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def _start[T](self, shard: GroupShard, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         task = self._parts.loop.create_task(work)
         self._tasks[task] = shard
         task.add_done_callback(self._tasks.pop)
@@ -169,7 +168,7 @@ class ShareGroups(ModernGroups[ShareGroup]):
     def _turn(self, group: ShareGroup) -> asyncio.Lock:
         return self._turns.setdefault(group, asyncio.Lock())
 
-    async def _administer(
+    async def _administer[T](
         self, group_id: str, work: Callable[[_Found], Awaitable[T]]
     ) -> T | Refusal:
         """Do work for an empty group, which admits no member until the work is complete."""

@@ -1,14 +1,13 @@
 """Functions that several request handlers use.
 
 topics            finds topics, partition leaders and the addresses of brokers
-cut_off           the leader that a broker without a controller names to librdkafka
+cut_off           the leader that a broker without a controller names to some clients
 commits           reads the offsets to commit
-consumer_groups   the feature that consumer groups need
 prompt_members    tells a classic group when such a member disconnects
 configs           describes options
 alterations       changes options
 security          changes users and ACLs
-share_groups      finds the share groups, if the cluster supports them
+share_groups      finds the share groups, and the ids of their topics
 share_requests    the session and the client of ShareFetch and ShareAcknowledge
 share_states      the partitions in requests to the share coordinator
 

@@ -42,9 +42,7 @@ async def alter_all(
 
 async def _alter(alteration: Alteration, validate_only: bool, context: Context) -> CommandResult:
     def decide(image: Image) -> CommandResult:
-        decision = alter_configs(image, context.config, alteration)
-        own_id, voters = context.config.node_id, context.controller.voters
-        decision = with_needed_format(decision, image, own_id, voters)
+        decision = with_needed_format(alter_configs(image, context.config, alteration), image)
         return decision.without_records() if validate_only else decision
 
     decision = await context.controller.submit(decide)

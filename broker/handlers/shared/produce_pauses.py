@@ -63,6 +63,6 @@ def _is_fully_checked(request: ProduceRequest, context: Context) -> bool:
         if request.transactional_id is not None:
             for data in topic.partition_data:
                 partition = find_replica(found, data.index, context.replicas)
-                if isinstance(partition, Unserved) or not partition.role.is_serving:
+                if isinstance(partition, Unserved) or not partition.is_leader:
                     return False
     return True

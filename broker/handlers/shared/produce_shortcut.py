@@ -12,11 +12,12 @@ any other (`dispatcher.py`). Only the batch is left to append. The response diff
 one in the correlation id, the partition index and three offsets, so it is made from a template that
 the ordinary encoder has written.
 
-Checks, append, acknowledgements and responses with errors are those of the ordinary path; a test
-compares the responses of both, byte by byte. Only this module handles bytes of the protocol without
-the codec. For requests with one record it saves more than half of the broker's CPU time. Calling
-the ordinary handler from here would add about a fifth for such requests, and a tenth for batches
-of 16 KB.
+Both paths admit a batch with `produce.py::find_writable`, and a request that it refuses takes the
+ordinary path. They also share the append, the acknowledgements and the responses with errors; a
+test compares the responses of both, byte by byte. Only this module handles bytes of the protocol
+without the codec. For requests with one record it saves more than half of the broker's CPU time.
+Calling the ordinary handler from here would add about a fifth for such requests, and a tenth for
+batches of 16 KB.
 """
 
 from dataclasses import replace
@@ -30,7 +31,6 @@ from ....protocol.api.produce import (
     ProduceResponsePartition,
     ProduceResponseTopic,
 )
-from ....protocol.batch import TRANSACTIONAL_BIT
 from ....protocol.codec import encode
 from ....protocol.errors import ErrorCode
 from ....protocol.primitives import (
@@ -39,13 +39,10 @@ from ....protocol.primitives import (
     decode_length,
     encode_varint,
 )
-from ...coordinator.registry import INTERNAL_TOPICS
-from ...metadata.image import TopicImage
 from ...replica.partition import AppendResult, Partition
 from ...requests.context import Context
 from ...requests.exchange import Exchange, Route
-from ..produce import ALL_REPLICAS, ATTRIBUTES_LOW_BYTE, LEADER_ONLY, ProduceWait
-from .topics import find_topic
+from ..produce import ALL_REPLICAS, LEADER_ONLY, ProduceWait, find_writable
 
 MAX_REMEMBERED = 64
 """Maximum number of shortcuts for one connection. Each serves all partitions of a topic."""
@@ -55,7 +52,7 @@ depends mostly on the length of the topic's name."""
 FIRST_VERSION = 7
 _VERSION_END = 4
 _CORRELATION_ID_END = 8
-_TAGS = bytes(3)  # The partition, the topic and the request have no tagged fields.
+_TAGS_BYTES = 3  # The partition, the topic and the request each end with a count of tagged fields.
 _FRAME_START = Struct(">ii")  # frame size, correlation id
 _INDEX = Struct(">i")
 _RESULT = Struct(">ihqqq")  # index, error code, base offset, log append time, log start offset
@@ -83,9 +80,13 @@ class Shortcuts:
     def remember(
         self, frame: memoryview, request: ProduceRequest, route: Route, context: Context
     ) -> None:
-        """Create a shortcut from a decoded request, if it has only one batch."""
-        topic = _only_topic(request, context)
-        if route.version < FIRST_VERSION or topic is None:
+        """Create a shortcut from a decoded request, if it has only one batch, which is admitted."""
+        if route.version < FIRST_VERSION or not _is_simple(request):
+            return
+        topic = request.topic_data[0]
+        data = topic.partition_data[0]
+        found = find_writable(route.version, request, topic, data.index, data.records, context)
+        if not isinstance(found, Partition):
             return
         end = _length_position(frame, request, route.has_flexible_request) - _INDEX.size
         if end not in self._lengths:
@@ -94,7 +95,7 @@ class Shortcuts:
             self._lengths.append(end)
         if len(self._by_start) == MAX_REMEMBERED:
             self._by_start.clear()
-        self._by_start[_start(frame, end)] = Shortcut(topic, request, route, context)
+        self._by_start[_start(frame, end)] = Shortcut(request, route, context)
 
 
 class Shortcut:
@@ -107,7 +108,6 @@ class Shortcut:
         "_partition",
         "_size",
         "_topic",
-        "_topic_id",
         "acks",
         "data",
         "is_flexible",
@@ -115,38 +115,33 @@ class Shortcut:
         "route",
     )
 
-    def __init__(
-        self, image: TopicImage, request: ProduceRequest, route: Route, context: Context
-    ) -> None:
+    def __init__(self, request: ProduceRequest, route: Route, context: Context) -> None:
         topic = request.topic_data[0]
         self._context = context
-        self._topic, self._topic_id = image.name, image.topic_id
         self._partition: Partition
         self.route = route
         self.acks = request.acks
         self.is_flexible = route.has_flexible_request
         self.data = replace(topic.partition_data[0], records=None)
         """The partition's part of `request`; it has records only while they are handled."""
-        self.request = replace(request, topic_data=[replace(topic, partition_data=[self.data])])
+        self._topic = replace(topic, partition_data=[self.data])
+        self.request = replace(request, topic_data=[self._topic])
         encoded = b"".join(map(bytes, encode(self._marked_response(), route.version)))
         before, _, self._after = encoded.partition(_RESULT.pack(*_MARKS))
         self._before = (b"\0" if route.has_flexible_response else b"") + before
         self._size = 4 + len(self._before) + _RESULT.size + len(self._after)
 
     def load(self, frame: memoryview, position: int) -> bool:
-        """Take the partition index at `position`, and the batch; False if either is unusable."""
+        """Take the partition index at `position`, and the batch; False unless they are admitted."""
         batch = _batch(frame, position + _INDEX.size, self.is_flexible)
         if batch is None:
             return False
         (index,) = _INDEX.unpack_from(frame, position)
-        partition = self._context.replicas.partitions.get((self._topic, index))
-        # The topic may have been deleted, and another one created with its name.
-        if partition is None or partition.topic_id != self._topic_id:
+        version = self.route.version
+        found = find_writable(version, self.request, self._topic, index, batch, self._context)
+        if not isinstance(found, Partition):
             return False
-        # The partitions of a deleted topic are removed in steps, while its name is already free.
-        if self._topic_id not in self._context.controller.image.topic_names:
-            return False
-        self._partition, self.data.index, self.data.records = partition, index, batch
+        self._partition, self.data.index, self.data.records = found, index, batch
         return True
 
     def handle(self, exchange: Exchange, request: ProduceRequest, context: Context) -> None:
@@ -174,8 +169,8 @@ class Shortcut:
     ) -> None:
         """Send the response to a failed request, made by the ordinary encoder."""
         wait = ProduceWait(exchange, self.acks, self._context)
-        topic = self.request.topic_data[0]
-        wait.add_topic(topic.name, topic.topic_id).append((partition.index, partition, result))
+        results = wait.add_topic(self._topic.name, self._topic.topic_id)
+        results.append((partition.index, partition, result))
         wait.finish()
 
     def _marked_response(self) -> ProduceResponse:
@@ -187,9 +182,8 @@ class Shortcut:
             log_append_time_ms=log_append_time_ms,
             log_start_offset=log_start_offset,
         )
-        asked = self.request.topic_data[0]
         topic = ProduceResponseTopic(
-            name=asked.name, topic_id=asked.topic_id, partition_responses=[partition]
+            name=self._topic.name, topic_id=self._topic.topic_id, partition_responses=[partition]
         )
         return ProduceResponse(responses=[topic])
 
@@ -243,38 +237,29 @@ def _length_position(frame: memoryview, request: ProduceRequest, is_flexible: bo
     batch_bytes = len(request.topic_data[0].partition_data[0].records or b"")
     if not is_flexible:
         return len(frame) - batch_bytes - 4
-    return len(frame) - len(_TAGS) - batch_bytes - len(encode_varint(batch_bytes + 1))
+    return len(frame) - _TAGS_BYTES - batch_bytes - len(encode_varint(batch_bytes + 1))
 
 
 def _batch(frame: memoryview, position: int, is_flexible: bool) -> memoryview | None:
-    """Return the batch whose length is encoded at `position`; None unless the frame ends there.
-
-    A transactional batch gets None too: the ordinary path refuses it without a transactional id.
-    """
+    """Return the batch whose length is encoded at `position`; None unless the frame ends there."""
     end = len(frame)
     try:
         if not is_flexible:
             length, position = decode_length(frame, position)
         else:
             length, position = decode_compact_length(frame, position)
-            end -= len(_TAGS)
-            if frame[end:].tobytes() != _TAGS:
+            end -= _TAGS_BYTES
+            if frame[end] or frame[end + 1] or frame[end + 2]:  # There are tagged fields.
                 return None
-        if length != end - position or frame[position + ATTRIBUTES_LOW_BYTE] & TRANSACTIONAL_BIT:
+        if length != end - position:
             return None
     except ProtocolError, struct_error, IndexError:
         return None  # The ordinary path reports the error.
     return frame[position:end]
 
 
-def _only_topic(request: ProduceRequest, context: Context) -> TopicImage | None:
-    """Return the request's topic; None if it has several batches or expects no response."""
+def _is_simple(request: ProduceRequest) -> bool:
+    """Return whether a request has one batch and no transactional id, and expects a response."""
     if request.acks not in (LEADER_ONLY, ALL_REPLICAS) or request.transactional_id is not None:
-        return None
-    if len(request.topic_data) != 1 or len(request.topic_data[0].partition_data) != 1:
-        return None
-    topic = request.topic_data[0]
-    found = find_topic(context.controller.image, topic.name, topic.topic_id)
-    if isinstance(found, ErrorCode) or found.name in INTERNAL_TOPICS:
-        return None
-    return found
+        return False
+    return len(request.topic_data) == 1 and len(request.topic_data[0].partition_data) == 1

@@ -123,7 +123,7 @@ class BeginningRequest:
         for name, batch in self._first.items():
             _, _, partition, producer, sequence, known = batch
             if known is None:  # With an epoch for each transaction, each begins with sequence 0.
-                partition.producers.begin_at(0 if self._is_adding else sequence, producer)
+                partition.producers.gaps.note_expected(producer, 0 if self._is_adding else sequence)
             if not results[name]:
                 partition.producers.admit(producer, known, has_own_epoch=self._is_adding)
                 continue

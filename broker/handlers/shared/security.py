@@ -20,7 +20,4 @@ def invalid(error: ValueError) -> CommandResult:
 
 async def submit(command: Command, context: Context) -> CommandResult:
     """Execute a command that changes users or ACLs, in the storage format that has them."""
-    controller, own_id = context.controller, context.config.node_id
-    return await controller.submit(
-        lambda image: with_needed_format(command(image), image, own_id, controller.voters)
-    )
+    return await context.controller.submit(lambda image: with_needed_format(command(image), image))

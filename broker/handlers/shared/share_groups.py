@@ -1,9 +1,7 @@
-"""The way from a handler to the share groups, which need the feature `share.version`."""
+"""The way from a handler to the share groups."""
 
 from ....protocol.errors import ErrorCode, Refusal
 from ....protocol.primitives import ZERO_UUID
-from ...controller.features import finalized_version
-from ...coordinator.registry import SHARE_VERSION
 from ...group.share.service import ShareGroups
 from ...metadata.image import Image
 from ...requests.context import Context
@@ -13,9 +11,6 @@ def share_groups_for(
     group_id: str, context: Context, if_empty: ErrorCode = ErrorCode.INVALID_GROUP_ID
 ) -> ShareGroups | Refusal:
     """Return the share groups of this node, or why a request for this group is refused."""
-    if not finalized_version(context.controller.image, SHARE_VERSION):
-        message = "share groups need a newer release on all brokers"
-        return Refusal(ErrorCode.UNSUPPORTED_VERSION, message)
     if not group_id:
         return Refusal(if_empty, "the group id is empty")
     return context.groups.share

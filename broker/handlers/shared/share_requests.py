@@ -9,8 +9,6 @@ from typing import Any
 from ....protocol.api.share_acknowledge import ShareAcknowledgeRequest
 from ....protocol.api.share_fetch import OPEN_EPOCH
 from ....protocol.errors import ErrorCode, Refusal
-from ...controller.features import finalized_version
-from ...coordinator.registry import SHARE_VERSION
 from ...log.files import CorruptLog, StorageError
 from ...replica.manager import Unserved
 from ...replica.partition import NO_LEADER, Partition
@@ -42,9 +40,6 @@ def find_session(
     if request.share_session_epoch != OPEN_EPOCH:
         epoch = request.share_session_epoch
         session = sessions.resume(group_id, member_id, epoch, only_accepts=only_accepts)
-    elif not finalized_version(context.controller.image, SHARE_VERSION):
-        message = "share groups need a newer release on all brokers"
-        return Refusal(ErrorCode.UNSUPPORTED_VERSION, message)
     elif isinstance(request, ShareAcknowledgeRequest):
         return Refusal(ErrorCode.INVALID_SHARE_SESSION_EPOCH, "only ShareFetch opens a session")
     elif any(each.acknowledgement_batches for topic in request.topics for each in topic.partitions):

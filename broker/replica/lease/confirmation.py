@@ -71,7 +71,7 @@ class Confirmations:
         self,
         node_id: int,
         image: Image,
-        brokers: "Callable[[], Brokers]",
+        brokers: Callable[[], Brokers],
         loop: asyncio.AbstractEventLoop,
     ) -> None:
         self._node_id = node_id

@@ -12,7 +12,6 @@ from django.db import connections
 
 from ....client.errors import AuthenticationFailed, CannotConnect, KafkaError, WrongSecurityProtocol
 from ....client.options.address import ClusterOptions
-from ....client.work.service import HANDLERS, STOP_TIMEOUT_S
 from ....hosting.printable import printable
 from ....hosting.system.first_process import leave_first_process
 from ....hosting.system.sockets import new_loop
@@ -28,6 +27,7 @@ from ....tasks.service.options import (
 )
 from ....tasks.service.reloading import continue_in_child
 from ....tasks.service.starting import importing, serve_queues, using_cluster
+from ....worker.service import HANDLERS, STOP_TIMEOUT_S
 from ... import workers
 from ...queue import DjangoQueue
 from ...task_modules import import_tasks

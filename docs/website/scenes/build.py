@@ -41,7 +41,9 @@ PACKAGES: Final = (
     "registry",
     "tasks",
     "transport",
+    "typed_values",
     "ui",
+    "worker",
 )
 LIBRARIES: Final = ("msgpack", "typing-extensions")
 """The dependencies that the scenes import. msgpack also works without its C extension."""

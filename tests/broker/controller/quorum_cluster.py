@@ -29,7 +29,7 @@ from ...support.waiting import DEADLINE_S, until
 from ..in_process import SetClock
 from ..replica.unreliable_files import UnreliableFiles
 
-Address = tuple[str, int]
+type Address = tuple[str, int]
 
 
 def reserving(broker_id: int) -> Callable[[Image], CommandResult]:

@@ -17,7 +17,7 @@ TOPIC, BROKER = ConfigResourceType.TOPIC, ConfigResourceType.BROKER
 SET, DELETE, APPEND, SUBTRACT = AlterConfigOperation
 ORDERS = b"\x01" * 16
 
-Change = tuple[str, int, str | None]
+type Change = tuple[str, int, str | None]
 
 
 def image_of(configs: dict[str, str] | None = None) -> Image:

@@ -11,7 +11,7 @@ from minikafka.protocol.control import AlterPartition, IsrMember, PartitionIsr
 
 from .story import Story, result_of
 
-Change = Callable[[PartitionIsr], PartitionIsr]
+type Change = Callable[[PartitionIsr], PartitionIsr]
 
 REFUSED: list[tuple[str, Change]] = [
     ("UNKNOWN_TOPIC_ID", lambda isr: replace(isr, topic_id=b"9" * 16)),

@@ -82,9 +82,8 @@ def test_a_recovered_quorum_has_one_disk_and_reuses_no_producer_id():
         ((1,), {1}, {}),
         ((1,), {1, 2}, {2: 5, 3: 5}),
         ((1,), {2, 4}, {2: 5, 3: 5}),
-        ((1,), {2, 3}, {2: 5, 3: 5, 4: 4}),
     ],
-    ids=["observer", "other voters", "none", "two voters", "unknown broker", "old observer"],
+    ids=["observer", "other voters", "none", "two voters", "unknown broker"],
 )
 def test_wrong_voters_are_not_added(voter_ids, added, formats):
     brokers = {n: BrokerImage(n, n, features={STORAGE_FORMAT: v}) for n, v in formats.items()}

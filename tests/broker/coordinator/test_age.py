@@ -14,6 +14,7 @@ import pytest
 
 from minikafka.broker.coordinator import shard as shard_module
 from minikafka.broker.coordinator.registry import INTERNAL_TOPICS
+from minikafka.broker.group import offset_manager
 from minikafka.broker.group.shard import GroupShard
 from minikafka.broker.handlers import delete_groups
 from minikafka.broker.raft.messages import ProposalResult
@@ -55,6 +56,7 @@ def short_steps(monkeypatch):
     monkeypatch.setattr(steps, "ENTRIES_PER_STEP", STEP)
     monkeypatch.setattr(shard_module, "ENTRIES_PER_STEP", STEP)
     monkeypatch.setattr(delete_groups, "GROUPS_AT_A_TIME", STEP)
+    monkeypatch.setattr(offset_manager, "KEPT_GROUPS", 1)
 
 
 @cache
@@ -126,7 +128,7 @@ class Aged:
             self.transactions.abort_timed_out()
             self.transactions.remove_expired()
             await self.settle()
-        await until(lambda: len(self.groups.groups()) == self.ids)  # Share groups stay.
+        await until(lambda: len(self.groups.groups()) == self.ids + 1)  # Share groups stay too.
         await until(lambda: not [*self.transactions.transactions()])
         return counts
 

@@ -9,7 +9,6 @@ from minikafka.broker.coordinator.coordinator import Coordinator
 from minikafka.broker.coordinator.registry import (
     INTERNAL_TOPICS,
     InternalTopic,
-    NeededFeature,
     TopicOptions,
 )
 from minikafka.broker.coordinator.shard import Shard
@@ -77,9 +76,9 @@ class WithCounters(Coordinators):
         self.counters = self.by_topic[TOPIC] = OnUse(lambda: CounterCoordinator(parts))
 
 
-def register(monkeypatch: pytest.MonkeyPatch, feature: NeededFeature | None = None) -> None:
+def register(monkeypatch: pytest.MonkeyPatch) -> None:
     options = TopicOptions(3, -1, {"cleanup.policy": "delete", "retention.ms": "-1"})
-    row = InternalTopic(KEY_TYPE, lambda _: options, feature)
+    row = InternalTopic(KEY_TYPE, lambda _: options)
     monkeypatch.setitem(INTERNAL_TOPICS, TOPIC, row)
     monkeypatch.setattr("minikafka.broker.node.parts.Coordinators", WithCounters)
 
@@ -130,11 +129,3 @@ async def test_a_shard_is_loaded_once_a_descriptor_is_free(tmp_path: Path, monke
         counters = parts_of(node.node).coordinators.counters.running
         await until(lambda: isinstance(counters._listed_shards(), list))  # Nothing is loading.
         assert (errors, counters.read("apples")) == ([], 5)
-
-
-async def test_a_coordinator_waits_for_its_feature(tmp_path: Path, monkeypatch) -> None:
-    error = ErrorCode.UNSUPPORTED_VERSION
-    register(monkeypatch, NeededFeature("counter.version", "counters", error))
-    async with serving(tmp_path) as node:
-        assert await find_coordinator(node) == (error, -1)
-        assert TOPIC not in parts_of(node.node).controller.image.topics

@@ -26,6 +26,7 @@ from ..in_process import ServedNode, SetClock, SteppedLoop, run_stepped, serving
 from ..replica.unreliable_files import FULL, UnreliableFiles
 
 DAY_MS = 24 * 3_600_000
+ONE_WEEK = {"offsets_retention_minutes": 7 * 24 * 60}
 
 
 def test_the_partition_of_a_group_is_that_of_javas_hash() -> None:
@@ -56,7 +57,7 @@ async def group_with_old_offset(node: ServedNode, clock: SetClock) -> RawMember:
 
 async def test_offsets_of_subscribed_topics_do_not_expire(tmp_path: Path) -> None:
     clock = SetClock()
-    async with serving(tmp_path / "node", clock=clock) as node:
+    async with serving(tmp_path / "node", clock=clock, **ONE_WEEK) as node:
         await group_with_old_offset(node, clock)
         parts_of(node.node).server.context.groups.expire()
         assert await committed(node) == 7
@@ -64,7 +65,7 @@ async def test_offsets_of_subscribed_topics_do_not_expire(tmp_path: Path) -> Non
 
 async def test_an_empty_group_expires_after_the_retention_time(tmp_path: Path) -> None:
     clock = SetClock()
-    async with serving(tmp_path / "node", clock=clock) as node:
+    async with serving(tmp_path / "node", clock=clock, **ONE_WEEK) as node:
         member = await group_with_old_offset(node, clock)
         await node.call(LeaveGroupRequest(group_id=GROUP, member_id=member.member_id), 2)
         clock.advance(6 * DAY_MS)
@@ -85,7 +86,7 @@ async def test_an_empty_group_expires_after_the_retention_time(tmp_path: Path) -
 
 async def test_offsets_of_a_group_without_members_expire_by_age(tmp_path: Path) -> None:
     clock = SetClock()
-    async with serving(tmp_path / "node", clock=clock) as node:
+    async with serving(tmp_path / "node", clock=clock, **ONE_WEEK) as node:
         await node.create("orders")
         outsider = await RawMember.of(node)
         assert await outsider.commit(7) == ErrorCode.NONE
@@ -99,7 +100,7 @@ async def test_offsets_of_a_group_without_members_expire_by_age(tmp_path: Path) 
 
 async def test_a_new_coordinator_knows_that_the_clock_has_jumped(tmp_path: Path) -> None:
     clock = SetClock()
-    async with serving(tmp_path, clock=clock, offsets_topic_num_partitions=1) as node:
+    async with serving(tmp_path, clock=clock, offsets_topic_num_partitions=1, **ONE_WEEK) as node:
         await node.create("orders")
         outsider = await RawMember.of(node)
         assert await outsider.commit(7) == ErrorCode.NONE
@@ -165,7 +166,7 @@ async def committed_after_restart(data_dir: Path, clock: SetClock) -> int:
 
 async def test_a_group_does_not_expire_while_its_first_commit_is_written(tmp_path: Path) -> None:
     clock = SetClock()
-    async with serving(tmp_path / "node", clock=clock) as node:
+    async with serving(tmp_path / "node", clock=clock, **ONE_WEEK) as node:
         writes = await Writes.of(node)
         writes.commit(7, clock.now)
         writes.groups.expire()
@@ -176,7 +177,7 @@ async def test_a_group_does_not_expire_while_its_first_commit_is_written(tmp_pat
 
 async def test_an_old_offset_does_not_expire_while_a_new_one_is_written(tmp_path: Path) -> None:
     clock = SetClock()
-    async with serving(tmp_path / "node", clock=clock) as node:
+    async with serving(tmp_path / "node", clock=clock, **ONE_WEEK) as node:
         writes = await Writes.of(node)
         writes.commit(7, clock.now)
         await writes.end()
@@ -190,7 +191,7 @@ async def test_an_old_offset_does_not_expire_while_a_new_one_is_written(tmp_path
 
 async def test_a_commit_during_the_expiration_of_the_group_counts(tmp_path: Path) -> None:
     clock = SetClock()
-    async with serving(tmp_path / "node", clock=clock) as node:
+    async with serving(tmp_path / "node", clock=clock, **ONE_WEEK) as node:
         writes = await Writes.of(node)
         writes.commit(7, clock.now)
         await writes.end()
@@ -207,7 +208,7 @@ async def test_a_deletion_includes_the_commit_before_it(
     tmp_path: Path, deletion: Callable[[Writes], None]
 ) -> None:
     clock = SetClock()
-    async with serving(tmp_path / "node", clock=clock) as node:
+    async with serving(tmp_path / "node", clock=clock, **ONE_WEEK) as node:
         writes = await Writes.of(node)
         writes.commit(7, clock.now)
         deletion(writes)
@@ -233,7 +234,7 @@ async def test_a_failed_clean_up_of_many_offsets_is_logged_once(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     clock, files = SetClock(), UnreliableFiles()
-    async with serving(tmp_path / "node", clock=clock, files=files) as node:
+    async with serving(tmp_path / "node", clock=clock, files=files, **ONE_WEEK) as node:
         writes = await Writes.of(node)
         for index in range(100):
             writes.commit(7, clock.now, index)
@@ -271,7 +272,7 @@ async def test_the_regular_check_deletes_offsets_that_a_deleted_topic_has_left(
 
 async def test_deleting_a_topic_deletes_an_offset_that_is_being_written(tmp_path: Path) -> None:
     clock = SetClock()
-    async with serving(tmp_path / "node", clock=clock) as node:
+    async with serving(tmp_path / "node", clock=clock, **ONE_WEEK) as node:
         writes = await Writes.of(node)
         writes.commit(7, clock.now)
         await delete_topic(node)

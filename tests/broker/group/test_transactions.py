@@ -242,7 +242,7 @@ async def test_a_former_member_commits_no_offsets(node: ServedNode) -> None:
 
 async def test_a_pending_offset_does_not_expire(tmp_path: Path) -> None:
     clock = SetClock()
-    async with serving(tmp_path / "node", clock=clock) as node:
+    async with serving(tmp_path / "node", clock=clock, offsets_retention_minutes=60) as node:
         group = await Transactions.of(node, clock)
         await group.commit(7)
         await group.commit(8, producer=1)

@@ -16,7 +16,7 @@ from minikafka.protocol.errors import ErrorCode
 from ..in_process import ServedNode
 from .other_brokers import OTHER, register
 
-Ongoing = dict[tuple[str, int], tuple[list[int], list[int], list[int]]]
+type Ongoing = dict[tuple[str, int], tuple[list[int], list[int], list[int]]]
 
 
 async def altered(

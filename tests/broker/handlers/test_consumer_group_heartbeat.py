@@ -9,7 +9,6 @@ import pytest
 from minikafka.broker.group.consumer import group as consumer_group
 from minikafka.broker.group.consumer.group import ConsumerHeartbeat
 from minikafka.broker.group.kind import Identity
-from minikafka.broker.metadata.image import BrokerImage, BrokerState
 from minikafka.broker.replica import appending
 from minikafka.broker.replica.partition import AppendResult
 from minikafka.broker.requests.permissions import Access
@@ -122,15 +121,6 @@ async def test_an_invalid_heartbeat_is_refused_and_creates_no_group(node: Served
     ):
         assert (await Consumer(node, "a").join(**fields)).error_code == error, fields
     assert await listed(node) == []
-
-
-async def test_a_cluster_with_an_older_broker_has_no_consumer_groups(node: ServedNode) -> None:
-    brokers = parts_of(node.node).server.context.controller.image.brokers
-    brokers[2] = BrokerImage(2, 0, state=BrokerState.FENCED)
-    assert (await Consumer(node, "a").join()).error_code == ErrorCode.UNSUPPORTED_VERSION
-    assert (await described(node)).error_code == ErrorCode.UNSUPPORTED_VERSION
-    del brokers[2]
-    assert (await Consumer(node, "a").join()).error_code == ErrorCode.NONE
 
 
 async def test_topics_that_a_client_may_not_describe_stay_hidden(

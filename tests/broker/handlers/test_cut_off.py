@@ -1,4 +1,4 @@
-"""A broker that is cut off from the controller names its successor to librdkafka."""
+"""A broker that is cut off from the controller names its successor to some clients."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from minikafka.protocol.api.find_coordinator import FindCoordinatorRequest
 from minikafka.protocol.api.metadata import MetadataRequest
 
 from ...support.parts import parts_of
-from ..in_process import ServedNode, fetch_request
+from ..in_process import ServedNode, fetch_request, produce_request
 from .following import follow
 from .other_brokers import change, register
 
@@ -29,7 +29,7 @@ def cut_off(node: ServedNode, *, has_lease: bool = False, has_controller: bool =
         ("minikafka", {}, 1),
     ],
 )
-async def test_the_successor_is_the_next_replica_in_sync(
+async def test_the_successor_is_the_next_replica_in_sync_or_else_any_broker(
     node: ServedNode, software: str, state: dict[str, bool], leader: int
 ) -> None:
     await node.create("orders", partitions=3)
@@ -42,7 +42,33 @@ async def test_the_successor_is_the_next_replica_in_sync(
     cut_off(node, **state)
     (topic,) = (await client.call(MetadataRequest(topics=None))).topics
     leaders = [(each.leader_id, each.leader_epoch) for each in topic.partitions]
-    assert leaders == [(leader, 0), (1, 0), (2, 1)]
+    assert leaders == [(leader, 0), (min(leader, 2), 0), (2, 1)]
+
+
+@pytest.mark.parametrize(
+    ("software", "leader"), [("apache-kafka-java", 2), ("kafka-python", 1), ("minikafka", 1)]
+)
+async def test_the_successor_is_named_to_a_producer_of_java(
+    node: ServedNode, software: str, leader: int
+) -> None:
+    await node.create("orders")
+    register(node, 2)
+    change(node, "orders", replicas=[1, 2], isr=[1, 2])
+    client = await node.connect(software)
+    cut_off(node)
+    await client.call(produce_request("orders", None), 9)
+    (topic,) = (await client.call(MetadataRequest(topics=None))).topics
+    assert topic.partitions[0].leader_id == leader
+
+
+async def test_a_fenced_broker_is_no_successor(node: ServedNode) -> None:
+    await node.create("orders")
+    register(node, 2, "fenced")
+    register(node, 3)
+    client = await node.connect("librdkafka")
+    cut_off(node)
+    (topic,) = (await client.call(MetadataRequest(topics=None))).topics
+    assert topic.partitions[0].leader_id == 3
 
 
 async def test_the_successor_is_named_as_the_coordinator_too(node: ServedNode) -> None:

@@ -13,7 +13,7 @@ from ...support.parts import parts_of
 from ..in_process import ServedNode
 from .other_brokers import OTHER, change
 
-Page = list[tuple[str, list[int]]]
+type Page = list[tuple[str, list[int]]]
 
 
 async def page_of(

@@ -16,7 +16,7 @@ from ..in_process import ServedNode
 from .other_brokers import OTHER, change, register
 
 PREFERRED, UNCLEAN = ElectionType.PREFERRED, ElectionType.UNCLEAN
-Results = dict[tuple[str, int], int]
+type Results = dict[tuple[str, int], int]
 
 
 async def elected(

@@ -59,8 +59,8 @@ SLOTS = 2
 MAX_POLLS = 200
 UNKNOWN = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID)
 
-Key = tuple[str, int]
-Told = tuple[int, int, int]
+type Key = tuple[str, int]
+type Told = tuple[int, int, int]
 """Error code, high watermark and log start offset."""
 
 

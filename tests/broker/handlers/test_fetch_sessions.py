@@ -26,7 +26,7 @@ BATCH_BYTES = len(batch_of())
 MANY = 100
 UNKNOWN_ID = b"\x07" * 16
 
-Answers = dict[tuple[str, int], FetchResponsePartition]
+type Answers = dict[tuple[str, int], FetchResponsePartition]
 
 
 def asking(offsets: dict[tuple[str, int], int], **fields: Any) -> list[FetchRequestTopic]:

@@ -51,15 +51,6 @@ async def test_the_first_request_creates_the_topic_for_transactions(node: Served
     assert (topic.name, topic.is_internal) == ("__transaction_state", True)
 
 
-async def test_a_broker_without_the_feature_prevents_transactions(node: ServedNode) -> None:
-    register(node, OTHER, features={})
-    answer = await node.call(FindCoordinatorRequest(key="t", key_type=TRANSACTION), 3)
-    assert answer.error_code == ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-    assert "broker 2" in answer.error_message
-    assert answer.node_id == -1
-    assert "__transaction_state" not in parts_of(node.node).controller.image.topics
-
-
 async def test_the_first_request_creates_the_topic_for_share_partitions(node: ServedNode) -> None:
     key = "jobs:AAECAwQFBgcICQoLDA0ODw:0"
     request = FindCoordinatorRequest(coordinator_keys=[key], key_type=SHARE_GROUP)

@@ -2,8 +2,6 @@
 
 from pathlib import Path
 
-import pytest
-
 from minikafka.protocol.api import alter_configs
 from minikafka.protocol.api.describe_configs import ConfigResourceType, ConfigSource
 from minikafka.protocol.api.incremental_alter_configs import AlterConfigOperation
@@ -13,7 +11,6 @@ from minikafka.protocol.errors import ErrorCode
 from ...support.config_requests import altered, described, resource_of
 from ...support.parts import parts_of
 from ..in_process import ServedNode, serving
-from .other_brokers import OTHER, register
 
 GROUP = ConfigResourceType.GROUP
 LIMIT, RESET = "share.delivery.count.limit", "share.auto.offset.reset"
@@ -69,10 +66,3 @@ async def test_only_a_stored_option_enters_storage_format_4(node: ServedNode) ->
     assert (image.format, await own_options(node)) == (1, {})
     await error_of(node, LIMIT, "3")
     assert image.format == 4
-
-
-@pytest.mark.parametrize("validate_only", [False, True])
-async def test_a_node_without_their_storage_format_prevents_them(node, validate_only: bool) -> None:
-    register(node, OTHER, features={})
-    error = await error_of(node, LIMIT, "3", validate_only=validate_only)
-    assert (error, await own_options(node)) == (ErrorCode.UNSUPPORTED_VERSION, {})

@@ -29,6 +29,11 @@ async def sent(
     return ErrorCode(answer.error_code), answer.base_offset
 
 
+def pass_checkpoints(node: ServedNode, count: int) -> None:
+    for _ in range(count):
+        node.partition("orders").producers.expire(0)
+
+
 async def test_any_of_the_last_five_batches_is_a_duplicate_with_its_first_offset(
     node: ServedNode,
 ) -> None:
@@ -49,11 +54,22 @@ async def test_a_duplicate_is_recognized_by_both_its_ends(node: ServedNode) -> N
         assert code is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
 
 
-async def test_a_gap_is_out_of_order(node: ServedNode) -> None:
+@pytest.mark.parametrize("producer", ["new", "known", "new epoch"])
+async def test_a_batch_behind_a_gap_is_deferred_eight_times_and_then_out_of_order(
+    node: ServedNode, producer: str
+) -> None:
+    """The checkpoints between the attempts of a slow producer do not prolong the deferral."""
     await node.create("orders")
-    await sent(node, 0)
-    assert (await sent(node, 2))[0] is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
-    assert await sent(node, 1) == (ErrorCode.NONE, 1)
+    epoch, missing = int(producer == "new epoch"), int(producer == "known")
+    if producer != "new":
+        await sent(node, 0)
+    errors = []
+    for _ in range(10):
+        errors.append((await sent(node, missing + 1, epoch=epoch))[0])
+        pass_checkpoints(node, 3)
+    assert errors == [DEFERRED] * 8 + [OUT_OF_ORDER] * 2
+    for sequence in missing, missing + 1:
+        assert (await sent(node, sequence, epoch=epoch))[0] is ErrorCode.NONE
 
 
 @pytest.mark.parametrize("count", [1, 2])
@@ -68,7 +84,7 @@ async def test_a_former_leader_reports_no_gap(
     request, *others = (produce_request("orders", batch, index=each) for each in range(count))
     for other in others:
         request.topic_data[0].partition_data += other.topic_data[0].partition_data
-    for _ in range(2):
+    for _ in range(10):  # During the deferral and after it.
         (topic,) = (await node.call(request, 9)).responses
         errors = [each.error_code for each in topic.partition_responses]
         assert errors == [ErrorCode.NOT_LEADER_OR_FOLLOWER] * count
@@ -84,7 +100,7 @@ async def with_deleted_records(node: ServedNode) -> None:
 async def test_a_new_producer_starts_at_sequence_0(node: ServedNode) -> None:
     await node.create("orders")
     await node.produce("orders", batch_of(producer=(PRODUCER_ID + 1, 0, 0)))
-    assert (await sent(node, 1))[0] is OUT_OF_ORDER
+    assert (await sent(node, 1))[0] is DEFERRED
     assert await sent(node, 0) == (ErrorCode.NONE, 1)
 
 
@@ -92,7 +108,7 @@ async def test_a_producer_whose_state_may_be_lost_starts_at_any_sequence(node: S
     await with_deleted_records(node)
     assert await sent(node, 17) == (ErrorCode.NONE, 1)
     assert (await sent(node, 17))[1] == 1
-    assert (await sent(node, 19))[0] is OUT_OF_ORDER
+    assert (await sent(node, 19))[0] is DEFERRED
 
 
 async def test_a_producer_that_expired_before_a_restart_continues(tmp_path: Path) -> None:
@@ -175,7 +191,6 @@ async def test_the_batches_behind_a_temporary_rejection_get_a_temporary_one(
                 assert await sent(node, sequence) == (DEFERRED, -1)
         for sequence in range(first, first + 5):
             assert await sent(node, sequence) == (ErrorCode.NONE, sequence)
-        assert (await sent(node, first + 6))[0] is OUT_OF_ORDER
 
 
 async def test_a_producer_that_gives_up_a_rejected_batch_learns_of_the_gap(
@@ -187,6 +202,50 @@ async def test_a_producer_that_gives_up_a_rejected_batch_learns_of_the_gap(
     node.partition("orders").suspend(False)
     errors = [(await sent(node, 1))[0] for _ in range(10)]
     assert errors == [DEFERRED] * 8 + [OUT_OF_ORDER] * 2
+
+
+async def lose_first_batches(node: ServedNode, how: str) -> None:
+    """Append the sequences 0 and 1 of a new producer, and remove them as a follower would."""
+    await with_deleted_records(node)
+    await sent(node, 0)
+    await sent(node, 1)
+    partition = node.partition("orders")
+    partition.high_watermark = 1
+    if how == "truncation":
+        following.truncate_to(partition, 1)
+    else:
+        following.restart_at(partition, 20)
+
+
+@pytest.mark.parametrize("checkpoints", [0, 50])
+@pytest.mark.parametrize("how", ["truncation", "restart"])
+async def test_no_batch_overtakes_a_truncated_one(
+    node: ServedNode, how: str, checkpoints: int
+) -> None:
+    await lose_first_batches(node, how)
+    pass_checkpoints(node, checkpoints)
+    assert [(await sent(node, each))[0] for each in (1, 2, 3, 4)] == [DEFERRED] * 4
+    assert [(await sent(node, each))[0] for each in range(5)] == [ErrorCode.NONE] * 5
+
+
+@pytest.mark.parametrize("how", ["truncation", "restart"])
+async def test_a_producer_that_does_not_repeat_its_truncated_batches_continues_in_order(
+    node: ServedNode, how: str
+) -> None:
+    """Another leader may have acknowledged them. librdkafka would stop at OUT_OF_ORDER."""
+    await lose_first_batches(node, how)
+    errors = [(await sent(node, each))[0] for _ in range(4) for each in (2, 3, 4)]
+    assert errors == [DEFERRED] * 9 + [ErrorCode.NONE] * 3
+
+
+async def test_a_truncation_keeps_the_gap_of_a_rejected_batch(node: ServedNode) -> None:
+    await with_deleted_records(node)
+    await node.produce("orders", batch_of())
+    node.partition("orders").suspend(True)
+    await sent(node, 0)
+    following.truncate_to(node.partition("orders"), 1)
+    node.partition("orders").suspend(False)
+    assert (await sent(node, 1))[0] is DEFERRED
 
 
 async def test_no_batch_overtakes_one_that_came_before_its_topic(node: ServedNode) -> None:
@@ -224,7 +283,7 @@ async def test_a_batch_may_contain_the_wrap_of_the_sequence(node: ServedNode) ->
 async def test_a_new_epoch_begins_at_0_and_fences_the_old_one(node: ServedNode) -> None:
     await node.create("orders")
     await sent(node, 0)
-    assert (await sent(node, 1, epoch=1))[0] is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    assert (await sent(node, 1, epoch=1))[0] is DEFERRED
     assert await sent(node, 0, epoch=1) == (ErrorCode.NONE, 1)
     assert (await sent(node, 1, epoch=0))[0] is ErrorCode.INVALID_PRODUCER_EPOCH
     assert (await sent(node, 0, epoch=0))[0] is ErrorCode.INVALID_PRODUCER_EPOCH
@@ -261,7 +320,7 @@ async def test_the_window_of_five_survives_a_restart(
         for sequence in range(3, 8):
             assert await sent(node, sequence) == (ErrorCode.NONE, sequence)
         assert (await sent(node, 2))[0] is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
-        assert (await sent(node, 9))[0] is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+        assert (await sent(node, 9))[0] is DEFERRED
         assert await sent(node, 8) == (ErrorCode.NONE, 8)
         assert len(await node.records("orders")) == 9
 

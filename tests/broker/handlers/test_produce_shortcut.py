@@ -24,6 +24,7 @@ BATCHES = [
     batch_of(b"f")[:-1],  # Truncated.
     batch_of(b"d", producer=(7, 0, 0)),  # A duplicate.
     batch_of(b"g") + batch_of(b"h"),
+    b"short",
     b"",
     None,
     batch_of(b"i"),
@@ -93,7 +94,7 @@ async def test_one_shortcut_serves_all_partitions_of_a_topic_at_once(node: Serve
         produce_request("orders", batch_of(), acks=1),
         produce_request("orders", batch_of(), acks=0),
         produce_request("orders", None),
-        produce_request("orders", b"short"),
+        produce_request("orders", b""),
         ProduceRequest(acks=-1, timeout_ms=1, topic_data=[]),
     ],
 )

@@ -31,7 +31,7 @@ from .compacting import DAY_MS, NOW_MS
 MANY = 1000
 POLICY = CompactionPolicy(0.5, 0, 2**63 - 1)
 
-Pair = tuple[bytes | None, bytes | None]
+type Pair = tuple[bytes | None, bytes | None]
 
 
 @dataclass

@@ -15,6 +15,7 @@ import pytest_asyncio
 from minikafka.broker.config.broker import BrokerConfig
 from minikafka.broker.config.options import ConfigError
 from minikafka.broker.node.node import Node
+from minikafka.broker.raft.link import WHO_VOTES
 from minikafka.broker.security.control_access import FAILURE_DELAY_S
 from minikafka.protocol.control import (
     Challenge,
@@ -24,7 +25,6 @@ from minikafka.protocol.control import (
     ReadEvents,
     Refused,
     Voters,
-    WhoVotes,
 )
 from minikafka.protocol.control_frame import MAX_REQUEST_BYTES, SIZE
 from minikafka.protocol.node_proof import (
@@ -84,7 +84,7 @@ async def test_both_sides_prove_that_they_know_the_secret(guarded: ServedNode) -
     answer = await peer.ask(Proof(secret.prove(CLIENT_ROLE, handshake)))
     assert isinstance(answer, Proof)
     assert secret.is_proof(answer.proof, SERVER_ROLE, handshake)
-    assert isinstance(await peer.ask(WhoVotes()), Voters)
+    assert isinstance(await peer.ask(WHO_VOTES), Voters)
     peer.abort()
 
 
@@ -134,7 +134,7 @@ async def test_a_recorded_proof_is_useless(guarded: ServedNode) -> None:
     await other.close()
     alone = await Peer.connect(guarded)  # Without a new challenge, the proof is invalid.
     assert isinstance(await alone.ask(overheard), Refused)
-    assert isinstance(await alone.ask(WhoVotes()), Refused)
+    assert isinstance(await alone.ask(WHO_VOTES), Refused)
     for each in (peer, alone):
         each.abort()
 

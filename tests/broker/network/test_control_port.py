@@ -20,6 +20,7 @@ from minikafka.broker.network.control_port import (
 )
 from minikafka.broker.node.node import Node
 from minikafka.broker.node.parts import NodeError
+from minikafka.broker.raft.link import WHO_VOTES
 from minikafka.protocol.control import (
     DescribeSegments,
     Events,
@@ -27,7 +28,6 @@ from minikafka.protocol.control import (
     Refused,
     Segments,
     Voters,
-    WhoVotes,
 )
 from minikafka.protocol.control_frame import MAX_REQUEST_BYTES, SIZE
 
@@ -220,16 +220,16 @@ async def test_connections_of_nodes_are_not_closed_for_new_ones(
     monkeypatch.setattr(control_port, "MAX_CONNECTIONS", 3)
     nodes = [await Peer.connect(node) for _ in range(2)]
     for each in nodes:
-        assert isinstance(await each.ask(WhoVotes()), Voters)
+        assert isinstance(await each.ask(WHO_VOTES), Voters)
     clients = [await Peer.connect(node) for _ in range(20)]
     for each in clients[:-1]:
         assert await each.closed_by_peer() == b""
-    assert isinstance(await clients[-1].ask(WhoVotes()), Voters)
+    assert isinstance(await clients[-1].ask(WHO_VOTES), Voters)
     too_late = await Peer.connect(node)
     assert await too_late.closed_by_peer() == b""
     assert "(limit 3)" in caplog.text
     for each in (*nodes, clients[-1]):
-        assert isinstance(await each.ask(WhoVotes()), Voters)
+        assert isinstance(await each.ask(WHO_VOTES), Voters)
     for each in (*nodes, *clients, too_late):
         each.abort()
 

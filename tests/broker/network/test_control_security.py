@@ -12,7 +12,7 @@ import pytest
 from minikafka import Acl, AclFilter, Cluster, KafkaError, NewTopic
 from minikafka.broker.config.broker import NODE_USER
 from minikafka.broker.network import control_port
-from minikafka.broker.raft.link import RESPONSES, Link, WrongPeer
+from minikafka.broker.raft.link import RESPONSES, WHO_VOTES, Link, WrongPeer
 from minikafka.broker.security import control_security
 from minikafka.protocol.acls import AclOperation
 from minikafka.protocol.control import (
@@ -28,7 +28,6 @@ from minikafka.protocol.control import (
     ReadEvents,
     ReadNodeEvents,
     WatchPartition,
-    WhoVotes,
 )
 from minikafka.protocol.control_frame import MAX_REQUEST_BYTES, SIZE
 from minikafka.protocol.errors import ErrorCode
@@ -147,7 +146,7 @@ async def test_a_certificate_makes_a_node_only_while_it_has_cluster_action(tmp_p
         assert not await is_node(node, peer)
         assert not await is_node(node, Connector(client_context()))
         await admin.create_acls([Acl(*acl, "kafka-cluster")])
-        assert (await ask(node, connection, WhoVotes())).node_id == 1
+        assert (await ask(node, connection, WHO_VOTES)).node_id == 1
         parts_of(
             node.node
         ).control_security.has_metadata = False  # As during a start, with old ACLs.
@@ -155,7 +154,7 @@ async def test_a_certificate_makes_a_node_only_while_it_has_cluster_action(tmp_p
         assert await errors(node, peer, OF_CLUSTER) == {"BROKER_NOT_AVAILABLE"}
         parts_of(node.node).control_security.has_metadata = True
         await admin.delete_acls([AclFilter()])
-        assert (await ask(node, connection, WhoVotes())).error == DENIED
+        assert (await ask(node, connection, WHO_VOTES)).error == DENIED
 
 
 async def test_clients_authenticate_as_on_their_listener(tmp_path, caplog):

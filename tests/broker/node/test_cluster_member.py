@@ -36,7 +36,7 @@ CONFIG = BrokerConfig(
 """Brokers without heartbeats, such as the controller's own, stay unfenced during a test."""
 
 
-Begin = Callable[[BrokerConfig], Awaitable[Cluster]]
+type Begin = Callable[[BrokerConfig], Awaitable[Cluster]]
 
 
 @pytest_asyncio.fixture

@@ -48,6 +48,7 @@ async def read_shared_keys(nodes: ThreeNodes, count: int) -> list[int]:
             record = await consumer.getone()
             assert record.delivery_count == 1
             keys.append(int(record.key))
+            consumer.acknowledge(record)
     return keys
 
 

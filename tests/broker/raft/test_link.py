@@ -44,10 +44,10 @@ from ...sim.loop import run_simulated
 from ...support.waiting import DEADLINE_MS
 from ..in_process import SteppedLoop, run_stepped
 
-VOTERS = Voters(2, (VoterAddress(1, "h", 1), VoterAddress(2, "h", 2)))
+VOTERS = Voters(2, (VoterAddress(1, "h", 1), VoterAddress(2, "h", 2)), release=PREVIOUS_RELEASE)
 REQUEST = AutoCreateTopics(("orders",))
-Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
-Answer = Callable[[Any, asyncio.StreamWriter], Awaitable[None]]
+type Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+type Answer = Callable[[Any, asyncio.StreamWriter], Awaitable[None]]
 
 
 class Far:
@@ -230,12 +230,13 @@ async def test_a_joining_node_asks_one_node_after_the_other_for_the_voters() -> 
 
 async def test_a_joining_node_that_skips_a_release_needs_an_upgraded_cluster() -> None:
     async with linked(done) as (link, far):
-        config = QuorumConfig(4, join=(link._address,), last_release="0.9.0")
+        far.voters = Voters(2, VOTERS.voters, release="0.12.0")
+        config = QuorumConfig(4, join=(link._address,))
         peers = Peers(config, lambda: "c", Random(1))
-        with pytest.raises(ControllerUnavailable, match=r"from 0\.9\.0 skips a release"):
+        with pytest.raises(ControllerUnavailable, match=r"from 0\.12\.0 skips a release"):
             await peers.find_voters(DEADLINE_MS)
         assert peers.release_error is not None
-        far.voters = Voters(2, VOTERS.voters, release=PREVIOUS_RELEASE)
+        far.voters = VOTERS
         peers = Peers(config, lambda: "c", Random(1))
         await peers.find_voters(DEADLINE_MS)
         assert (sorted(peers.voters), peers.release_error) == ([1, 2], None)

@@ -20,7 +20,7 @@ from ...support.waiting import until
 from .replica_world import TOPIC_ID, World
 
 LEADER_EPOCH = 0
-Answer = AlteredPartitions | Refused | None
+type Answer = AlteredPartitions | Refused | None
 
 
 class Controller:

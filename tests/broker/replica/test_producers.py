@@ -9,6 +9,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
+from minikafka.broker.replica import gaps
 from minikafka.broker.replica.producers import (
     MAX_PRODUCERS,
     OPEN,
@@ -59,15 +60,39 @@ def test_an_unknown_producer_may_start_at_any_sequence_unless_it_is_new() -> Non
     assert refused is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
 
 
-def test_a_rejection_counts_for_its_epoch_until_the_second_expiration() -> None:
+@pytest.mark.parametrize(
+    ("error", "checkpoints"), [(ErrorCode.MESSAGE_TOO_LARGE, 1), (TEMPORARY, gaps.MAX_AGE)]
+)
+def test_a_rejection_counts_for_its_epoch_and_for_a_limited_time(
+    error: ErrorCode, checkpoints: int
+) -> None:
     producers = Producers()
     for epoch, sequence in ((1, 7), (1, 8), (0, 99)):
-        producers.note_rejected(header_of(1, epoch, sequence), TEMPORARY)
-    producers.expire(0)
+        producers.note_rejected(header_of(1, epoch, sequence), error)
+    for _ in range(checkpoints):
+        producers.expire(0)
     assert producers.check(header_of(1, 1, 8)) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     assert producers.check(header_of(1, 2, 8)) is ErrorCode.NONE
     producers.expire(0)
     assert producers.check(header_of(1, 1, 8)) is ErrorCode.NONE
+
+
+def test_a_gap_stays_certain_while_its_producer_retries() -> None:
+    producers, second = Producers(), header_of(1, 0, 8)
+    producers.note_rejected(header_of(1, 0, 7), TEMPORARY)
+    for _ in range(gaps.MAX_DEFERRED):
+        assert producers.defer(second)
+        producers.expire(0)
+    assert producers.check(second) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    assert not producers.defer(second)
+
+
+def test_a_batch_is_deferred_if_a_follower_has_copied_only_some_that_it_rejected() -> None:
+    producers = Producers()
+    for sequence in 0, 1:
+        producers.note_rejected(header_of(1, 0, sequence), ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    producers.replay(header_of(1, 0, 0), NOW_MS)
+    assert producers.defer(header_of(1, 0, 2))
 
 
 @pytest.mark.parametrize("producer_id", [0, 1])
@@ -86,7 +111,7 @@ def test_the_rejection_of_an_earlier_batch_or_a_newer_epoch_replaces_the_one_bef
 def test_a_later_required_sequence_does_not_replace_an_earlier_one() -> None:
     producers = Producers()
     producers.note_rejected(header_of(1, 0, 7), TEMPORARY)
-    producers.begin_at(8, (1, 0))
+    producers.gaps.note_expected((1, 0), 8)
     assert producers.check(header_of(1, 0, 8)) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
 
 
@@ -472,7 +497,7 @@ def test_after_a_marker_with_a_new_epoch_sequences_begin_at_0() -> None:
 
 def test_after_a_failed_write_the_second_batch_still_waits_for_the_first() -> None:
     producers = Producers()
-    producers.begin_at(0, (1, 0))
+    producers.gaps.note_expected((1, 0), 0)
     producers.append(transactional(1, 0), 0, NOW_MS)
     producers.rollback()
     second = transactional(1, 0)._replace(base_sequence=1)
@@ -482,11 +507,11 @@ def test_after_a_failed_write_the_second_batch_still_waits_for_the_first() -> No
     assert producers.check(second) is ErrorCode.NONE
 
 
-def test_first_sequences_of_invented_producers_take_limited_memory() -> None:
+def test_the_gaps_of_invented_producers_take_limited_memory() -> None:
     producers = Producers()
-    for producer_id in range(MAX_PRODUCERS + 10):
-        producers.begin_at(0, (producer_id, 0))
-    assert len(producers._first_sequences) == MAX_PRODUCERS
+    for producer_id in range(gaps.MAX_GAPS + 10):
+        producers.gaps.note_expected((producer_id, 0), 0)
+    assert len(producers.gaps.by_producer_id) == gaps.MAX_GAPS
 
 
 def count_lines(work: Callable[[], None]) -> int:
@@ -546,7 +571,7 @@ def test_the_work_for_a_new_producer_does_not_grow_with_the_open_transactions(
 
 
 def test_a_repeated_rejection_counts_as_recent_when_the_table_is_full(monkeypatch) -> None:
-    monkeypatch.setattr("minikafka.broker.replica.producers.MAX_PRODUCERS", 2)
+    monkeypatch.setattr(gaps, "MAX_GAPS", 2)
     producers = Producers()
     for producer_id in 1, 2, 1, 3:
         producers.note_rejected(header_of(producer_id, 0, 5), TEMPORARY)

@@ -5,6 +5,7 @@ import gc
 import subprocess
 import sys
 import time
+from sysconfig import get_config_var
 from unittest.mock import Mock, patch
 
 import pytest
@@ -15,6 +16,10 @@ from minikafka.broker.runtime.process import ExpirationClock, WallClock
 from ..in_process import SetClock, serving
 
 DAY_MS = 24 * 3_600_000
+
+with_generations = pytest.mark.skipif(
+    process.IS_FREE_THREADED, reason="a free-threaded build keeps its own rules for collections"
+)
 
 
 def test_the_wall_clock_counts_milliseconds_since_1970():
@@ -38,6 +43,7 @@ async def test_a_node_leaves_the_collector_of_its_user_alone(tmp_path):
 
 
 @pytest.mark.slow
+@with_generations
 def test_a_collection_visits_no_more_objects_in_a_larger_process():
     program = """if True:
         import gc
@@ -69,15 +75,24 @@ def objects_at_collections(work: str) -> list[int]:
 
 
 @pytest.mark.slow
+@with_generations
 def test_the_objects_of_a_hundred_waiting_requests_start_no_collection():
     assert objects_at_collections("for _ in range(10): [[] for _ in range(100 * 30)]") == []
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(not gc.get_threshold()[2], reason="this Python collects only in increments")
+@with_generations
 def test_few_new_objects_pile_up_before_a_full_collection():
     visited = objects_at_collections("kept = [[] for _ in range(200_000)]")
     assert max(visited) <= process.MAX_SURVIVORS + 3 * process.YOUNG_OBJECTS
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not get_config_var("Py_GIL_DISABLED"), reason="needs a free-threaded build")
+def test_a_free_threaded_node_collects_less_often_as_it_grows():
+    callback_count = len(objects_at_collections("kept = [[] for _ in range(500_000)]"))
+    assert callback_count < 500_000 // process.YOUNG_OBJECTS // 2
 
 
 def test_systems_without_malloc_trim_are_supported():

@@ -314,6 +314,9 @@ def test_the_response_to_a_wrong_password_waits_but_other_clients_do_not(tmp_pat
             assert await client.is_silent(await node.logged_in(), METADATA)
             loop.advance(100)
             assert (await client.receive(SaslAuthenticateRequest)).error_code == FAILED
+            assert node.server.count_connections()["SASL_SSL"] == 2  # The client can read first.
+            loop.advance(100)
+            assert await client.closed_by_peer() == b""
 
     run_stepped(test)
 

@@ -23,7 +23,7 @@ from ..in_process import LONG_WAIT_MS, RawClient, ServedNode, batch_of
 GROUP = "workers"
 FEW = {"share_coordinator_state_topic_num_partitions": 1, "transaction_state_log_num_partitions": 1}
 ONE = {"max_records": 1, "share_acquire_mode": share_fetch.RECORD_LIMIT}
-Ack = tuple[int, ...]
+type Ack = tuple[int, ...]
 """First offset, last offset, and the types."""
 
 
@@ -168,14 +168,15 @@ class Queue:
 
 
 class HeldWrites:
-    """Holds the writes of share partitions back until `resume` is set."""
+    """Holds the writes of share partitions back until `resume` is set; with `index`, of one."""
 
-    def __init__(self, queue):
-        self.resume, self.count = asyncio.Event(), 0
+    def __init__(self, queue, index=None):
+        self.resume, self.count, self._index = asyncio.Event(), 0, index
         self._write = queue.shares._host.persister.write
         queue.shares._host.persister.write = self.write
 
-    async def write(self, *arguments):
-        self.count += 1
-        await self.resume.wait()
-        return await self._write(*arguments)
+    async def write(self, key, *arguments):
+        if self._index in (None, key.partition):
+            self.count += 1
+            await self.resume.wait()
+        return await self._write(key, *arguments)

@@ -107,7 +107,7 @@ def test_list_shows_what_applies_and_delete_all_only_what_is_named(acl, minikafk
         ("add --user a --producer --topic '*' --prefix", "--prefix"),
         ("add --user a --producer --topic t --host localhost", "localhost"),
         ("add --user a --producer --topic t --dead-letter-topic d", "--worker"),
-        ("add --user a --consumer --topic t --group g --share", "--worker"),
+        ("add --user a --producer --topic t --share", "--worker"),
         ("add --user a --operation write --group g", "write"),
         ("delete --user a", "--all"),
         ("delete --all", "--user"),

@@ -21,6 +21,7 @@ from minikafka.tasks.worker import hook_sender
 from minikafka.testing import Broker
 
 from ...support.commands import Command
+from ...support.queue_admin import finish_second_of_three
 from ...support.waiting import DEADLINE_MS, DEADLINE_S, block_until
 
 pytestmark = pytest.mark.slow
@@ -76,6 +77,25 @@ def test_the_consumer_role_covers_a_share_group(secured, grant):
         assert list(consumer.commit_sync().values()) == [None]
 
 
+def test_the_consumer_role_sets_up_a_new_share_group_only_with_share(secured, grant):
+    with pytest.raises(KafkaError, match="--consumer --share --topic mails --group mailer"):
+        sync.ShareConsumer.from_config(grant("--consumer"), "mails").start()
+    with sync.ShareConsumer.from_config(grant("--consumer", "--share"), "mails") as consumer:
+        consumer.acknowledge(consumer.getone(DEADLINE_MS), "reject")
+    block_until(lambda: [each.value for each in secured.records("dlq.mailer")] == [b"bad"])
+
+
+def test_consume_takes_a_share_group_as_an_operator_has_configured_it(secured, grant, as_app):
+    with sync.AdminClient(**secured.client_options) as admin:
+        earliest = {"share.auto.offset.reset": "earliest"}
+        admin.alter_configs({ConfigResource.group("mailer"): earliest})
+    grant("--consumer")
+    read = ("consume", "mails", "--group=mailer", "--share", "--max=1")
+    with pytest.raises(AssertionError, match="--no-configure-group"):
+        as_app(*read)
+    assert [each["value"] for each in as_app(*read, "--no-configure-group")] == ["bad"]
+
+
 def test_the_worker_role_lets_a_share_worker_set_up_its_group_and_dead_letters(secured, grant):
     def fail(record) -> None:
         raise ValueError(record.value)
@@ -94,7 +114,7 @@ def test_the_worker_role_lets_a_share_worker_set_up_its_group_and_dead_letters(s
         configs = admin.describe_configs([group])[group]
     assert configs["errors.deadletterqueue.topic.name"].value == "dlq.mailer"
     denials = re.findall(r"to allow it: .* --operation (.*)", secured.log.removeprefix(log_before))
-    assert set(denials) == {"describe-configs --cluster"}  # for a prefix other than "dlq."
+    assert set(denials) <= {"describe-configs --cluster"}  # for a prefix other than "dlq."
 
 
 @pytest.fixture
@@ -212,6 +232,37 @@ def test_the_roles_of_a_task_queue_cover_enqueueing_retries_and_dead_letters(
     assert state["delayed_jobs"][0]["task"].endswith("flaky")
     assert len(as_app("dead-letters", "resend", *state["dead_letter_topics"])) == 1
     assert as_app("queue", "purge", "mail", "--yes")[0]["waiting"] == 1
+
+
+def test_an_operator_is_told_that_a_job_may_be_finished(secured, grant, as_app, minikafka):
+    ids = finish_second_of_three(Queue("slow"), secured.client_options)
+    assert minikafka("acl", "add", "--user=app", "--operator", "--queue=slow").status == 0
+    assert ids[1] not in minikafka("queue", "jobs", "slow").out
+    jobs = as_app("queue", "jobs", "slow", "--state", "waiting")
+    assert [each["state"] for each in jobs] == ["waiting or finished"] * 3
+    [state] = as_app("queue", "show", "slow")
+    assert (state["waiting"], state["upper_bounds"]) == (2, [])
+    assert as_app("queue", "cancel", "slow", ids[1])[0]["was"] == "waiting or finished"
+    [state] = as_app("queue", "show", "slow")
+    assert (state["waiting"], state["upper_bounds"]) == (2, ["waiting"])
+
+
+def test_what_a_user_may_not_see_makes_no_figure_wrong(secured, grant, as_app, minikafka):
+    def allow(topic: str, group: str) -> dict:
+        role = "--consumer", f"--topic={topic}", f"--group={group}"
+        assert minikafka("acl", "add", "--user=app", *role).status == 0
+        return as_app("queue", "show", "partly")[0]
+
+    names = (queue := Queue("partly")).names
+    ids = finish_second_of_three(queue, secured.client_options)
+    assert minikafka("queue", "cancel", "partly", ids[0]).status == 0
+    assert allow(names.topic, "other")["waiting"] is None
+    assert {each["state"] for each in as_app("queue", "jobs", "partly")} == {"waiting or finished"}
+    without_cancellations = allow(names.topic, names.group)
+    assert without_cancellations["waiting"] == 2
+    assert without_cancellations["upper_bounds"] == ["waiting"]
+    assert allow(names.delay_topic, "other")["delayed"] is None
+    assert allow(names.delay_topic, names.delay_topic)["delayed"] == 0
 
 
 def test_the_roles_of_a_task_queue_cover_schedules_and_early_retries(

@@ -29,7 +29,6 @@ from minikafka import (
 from minikafka.client.administration.side_topics import KEEP_ALL, look_up
 from minikafka.client.blocking.background_loop import background_loop
 from minikafka.client.delay.steps import PARKED
-from minikafka.client.work.runners import Tasks
 from minikafka.tasks import Job, Queue, QueueWorker, Reject, Retry, current_attempt
 from minikafka.tasks.admin import copying, stored
 from minikafka.tasks.admin.copying import CopyResult, QueueDestination
@@ -42,6 +41,7 @@ from minikafka.tasks.worker import hook_sender, scheduler
 from minikafka.tasks.worker.upkeep import Upkeep
 from minikafka.testing import Broker
 from minikafka.transport.connector import PLAINTEXT
+from minikafka.worker.runners import Tasks
 
 from ...support.commands import Command, Outcome
 from ...support.power_failure import lose_records

@@ -5,7 +5,6 @@ import json
 import pytest
 
 from minikafka import AdminClient, TopicPartition
-from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.network.metadata import PartitionInfo, TopicInfo
 from minikafka.sync import Producer
 from minikafka.testing.broker import Broker
@@ -94,6 +93,28 @@ def test_describe_shows_altered_options(on_broker: Command) -> None:
     assert setting == "grown: retention.ms=5"
     assert header.startswith("TOPIC")
     assert len(rows) == 2
+
+
+def test_a_compacted_topic_with_records_gets_partitions_only_on_request(
+    on_broker: Command, tmp_path
+) -> None:
+    def alter(count: int, *options: str):
+        return on_broker("topic", "alter", "keyed-rows", "--partitions", str(count), *options)
+
+    (file := tmp_path / "rows").write_text("value\n")
+    on_broker("topic", "create", "keyed-rows", "--partitions", "1", "-c", "cleanup.policy=compact")
+    assert alter(2).status == 0
+    on_broker("produce", "keyed-rows", "--key", "k", "--file", str(file))
+    refused = alter(3, "-c", "segment.ms=700")
+    assert refused.status == 1
+    assert "--allow-moved-keys" in refused.err
+    described = on_broker("topic", "describe", "keyed-rows", "-o", "json").out.splitlines()
+    assert [json.loads(each)["configs"] for each in described] == [
+        {"cleanup.policy": "compact"}
+    ] * 2
+    assert alter(3, "--allow-moved-keys", "--delete-config", "cleanup.policy").status == 0
+    assert alter(4, "-c", "cleanup.policy=compact,delete").status == 1
+    assert alter(4).status == 0
 
 
 def test_a_rejected_alteration_changes_nothing(on_broker: Command) -> None:
@@ -234,22 +255,6 @@ def test_an_unknown_option_cannot_be_reset(on_broker: Command) -> None:
     outcome = on_broker("topic", "alter", "resets", "--delete-config", "retenton.ms")
     assert outcome.status == 1
     assert "mean 'retention.ms'" in outcome.err
-
-
-@pytest.mark.parametrize("topic", ["minikafka-queue.mail", delay_topic_of("orders")])
-def test_a_retention_limit_for_jobs_is_set_with_a_warning(on_broker: Command, topic: str) -> None:
-    for action, *change, config in (
-        ("create", "-c", "retention.ms=5000", "retention.ms"),
-        ("alter", "--delete-config", "retention.ms", "retention.ms"),
-        ("alter", "-c", "retention.bytes=0", "retention.bytes"),
-    ):
-        outcome = on_broker("topic", action, topic, *change)
-        assert outcome.status == 0
-        assert outcome.err.startswith(f"warning: a retention limit on topic {topic} deletes jobs")
-        assert outcome.err.endswith(f"set {config}=-1\n")
-    assert "retention.bytes=0" in on_broker("topic", "describe", topic).out
-    harmless = "-c", "retention.ms=-1", "-c", "segment.ms=700"
-    assert on_broker("topic", "alter", topic, *harmless).err == ""
 
 
 @pytest.mark.parametrize("topic", ["minikafka-queue.mail.done", "dlq.minikafka-queue.mail"])

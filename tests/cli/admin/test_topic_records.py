@@ -85,6 +85,26 @@ def test_a_resend_log_is_deleted_only_with_its_dead_letters(on_broker, shared_br
     assert on_broker("topic", "delete", *names).status == 0
 
 
+def test_the_topics_of_a_queue_go_only_with_the_queue(on_broker, shared_broker):
+    names = owned_by("minikafka-queue.guarded")
+    for name in names:
+        shared_broker.create_topic(name)
+    shared_broker.create_topic(stranger := f"{names.jobs}.backup")
+    for some in (*([name] for name in names), names, [stranger, names.jobs]):
+        refused = on_broker("topic", "delete", *some)
+        assert (refused.status, "`minikafka queue delete guarded`" in refused.err) == (1, True)
+    assert on_broker("topic", "delete", stranger).status == 0
+    deleted = json.loads(on_broker("queue", "delete", "guarded", "-y", "-o", "json").out)
+    assert deleted["topics"] == sorted(names)
+
+
+def test_the_topic_of_the_registry_is_not_deleted(on_broker, shared_broker):
+    shared_broker.produce("_schemas", "a", key="k")
+    refused = on_broker("topic", "delete", "_schemas")
+    assert (refused.status, "Schema Registry needs" in refused.err) == (1, True)
+    assert shared_broker.records("_schemas")
+
+
 @pytest.mark.parametrize("name", INTERNAL_TOPICS)
 def test_an_internal_topic_is_not_created(on_broker, name):
     outcome = on_broker("topic", "create", name)

@@ -12,7 +12,7 @@ from minikafka.cli.container.kafka_commands import main
 from minikafka.testing.broker import Broker
 from minikafka.testing.ports import ReservedPorts
 
-Run = Callable[..., str]
+type Run = Callable[..., str]
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from minikafka.cli.copying import records
 from minikafka.cli.copying.progress import COPY_GROUP
 from minikafka.cli.copying.records import RecordCopier
 from minikafka.client.delay.steps import delay_topic_of
-from minikafka.client.work.partitions.finished import Finished, Span, encode
+from minikafka.worker.partitions.finished import Finished, Span, encode_finished
 
 from ...support.waiting import until_complete
 from .moves import COMPACTS_AT_ONCE, Move
@@ -266,7 +266,7 @@ def test_a_group_in_a_compacted_topic_is_ahead_only_if_it_passes_an_unread_recor
 def test_a_final_copy_warns_of_records_that_a_worker_will_repeat(move):
     move.send(b"unfinished"), move.send(b"finished")
     [topic] = move.source.describe_topics([move.topic])
-    metadata = encode(Finished(topic.id, 0, (Span(0, 0, 1),), (0,)), 0, "workers", 0)
+    metadata = encode_finished(Finished(topic.id, 0, (Span(0, 0, 1),), (0,)), 0, "workers", 0)
     with sync.Consumer(
         bootstrap_servers=move.here, group_id="workers", enable_auto_commit=False
     ) as consumer:

@@ -31,6 +31,15 @@ def test_a_final_copy_is_complete(move, check):
     check(move)
 
 
+def test_a_timestamp_in_seconds_is_copied(move):
+    move.source.incremental_alter_configs(
+        {ConfigResource.topic(move.topic): [ConfigChange("retention.ms", "-1")]}
+    )
+    producer = move.new_producer(check_timestamp_unit=False)
+    producer.send_and_wait(move.topic, b"seconds", timestamp_ms=1_800_000_000)
+    assert (move.copy().status, move.arrived()) == (0, ["seconds"])
+
+
 def test_a_refused_retention_causes_a_warning(move, monkeypatch):
     async def refuse(side, topics, create=Side.create_topics, **options):
         if "retention.ms" in topics[0].configs:

@@ -75,7 +75,8 @@ async def test_a_consumer_names_the_address_in_its_warning_and_its_error(
     node: Broker, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ):
     monkeypatch.setattr(retry_warnings, "GRACE_MS", 0)
-    async with Consumer("t", group_id="g", bootstrap_servers=node.bootstrap_servers) as consumer:
+    options = {"bootstrap_servers": node.bootstrap_servers, "allow_auto_create_topics": True}
+    async with Consumer("t", group_id="g", **options) as consumer:
         with pytest.raises(KafkaError, match="within 2500 ms") as caught:
             await consumer.getone(timeout_ms=2500)
     assert _sentence(node) in str(caught.value)

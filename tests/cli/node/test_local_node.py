@@ -61,6 +61,7 @@ def test_three_terminals_survive_restarts_and_share_their_data_with_cluster(
     cluster.press_ctrl_c()
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.posix
 def test_the_terminals_explain_a_forgotten_option_and_a_lost_majority(terminal, port, minikafka):

@@ -183,6 +183,15 @@ def test_a_file_with_an_expired_record_is_refused_before_any_write(on_broker, pr
     assert len(backup(on_broker, topic).splitlines()) == 2
 
 
+def test_a_timestamp_in_seconds_is_named_and_can_be_restored(on_broker, produce):
+    line = json.dumps({"topic": "seconds", "timestamp": 1_800_000_000, "value": ""})
+    status, _, err = produce(line, *JSON)
+    assert (status, "looks like seconds" in err) == (1, True)
+    on_broker("topic", "create", "seconds", "-c", "retention.ms=-1")
+    assert produce(line, *JSON).status == 0
+    assert json.loads(backup(on_broker, "seconds"))["timestamp"] == 1_800_000_000
+
+
 @pytest.mark.usefixtures("on_broker")
 def test_a_pipe_stops_at_the_first_expired_record():
     status, _, err = run_process("produce", *JSON, stdin=aged("piped", 1, 30, 1).encode())

@@ -223,7 +223,7 @@ from minikafka.sync import Consumer, Producer
 options = {"bootstrap_servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
 with Producer(**options) as producer:
     producer.send("orders", b"apples")
-options |= {"auto_offset_reset": "earliest", "heartbeat_interval_ms": 50}
+options |= {"enable_auto_commit": True, "heartbeat_interval_ms": 50}
 with Consumer("orders", group_id="billing", auto_commit_interval_ms=50, **options) as consumer:
     for _ in range(int(sys.argv[1])):
         consumer.getone(timeout_ms=60_000)

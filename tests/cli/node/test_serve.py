@@ -38,6 +38,7 @@ FORBIDDEN_AT_START = (
     "minikafka.hosting.http_server",
     "minikafka.transport.tls",
     "minikafka.ui",
+    "minikafka.worker",
     "concurrent.futures.process",
     "cramjam",
     "cryptography",

@@ -41,6 +41,7 @@ def test_voters_that_cannot_be_corrected_lead_to_the_three_terminals(remedies, p
     assert remedies(f"--voters 1@127.0.0.1:{port}") == THREE_TERMINALS
 
 
+@pytest.mark.long
 def test_the_way_from_two_standalone_nodes_to_one_cluster(terminal, remedies, port):
     listen, control = f"--listen 127.0.0.1:{port}", f"127.0.0.1:{port + 10_000}"
     first = terminal(f"serve {listen}")

@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import sys
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -24,13 +23,16 @@ LINE = b"x" * 99 + b"\n"
 class Source:
     """A consumer whose polls return 1000 records each."""
 
-    has_committed = False
+    has_acknowledged = False
 
     async def getmany(self, *_limits: int) -> dict[TopicPartition, list[ConsumerRecord]]:
         return {PARTITION: [_record(PARTITION)] * RECORDS}
 
+    def acknowledge(self, _batches: object) -> None:
+        self.has_acknowledged = True
+
     async def commit(self) -> None:
-        self.has_committed = sys.exception() is None  # Otherwise it postpones records.
+        pass
 
 
 def _record(partition: TopicPartition) -> ConsumerRecord:
@@ -91,10 +93,10 @@ async def test_ctrl_c_does_not_commit_records_that_the_pipe_did_not_take(
 
     with pytest.raises(BrokenPipeError):
         await _write_to_pipe(source, monkeypatch, cancel_and_close)
-    assert not source.has_committed
+    assert not source.has_acknowledged
 
 
-async def test_ctrl_c_commits_while_the_command_waits_for_the_end() -> None:
+async def test_written_records_count_if_ctrl_c_comes_while_the_command_waits_for_the_end() -> None:
     class Interrupted(Source):
         has_returned = False
 
@@ -107,4 +109,4 @@ async def test_ctrl_c_commits_while_the_command_waits_for_the_end() -> None:
     source = Interrupted()
     with pytest.raises(asyncio.CancelledError):
         await write_records(source, _task(exit_at_end=True, max_records=None))
-    assert source.has_committed
+    assert source.has_acknowledged

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from minikafka import ConfigChange, ConfigResource, sync
+from minikafka import sync
 from minikafka.cli.container import kafka_commands
 from minikafka.cli.records import consume
 from minikafka.client.consume import ends
@@ -55,8 +55,8 @@ def test_exit_at_end_fails_and_names_the_transaction(on_broker, topic, producer)
 def test_exit_at_end_waits_for_the_transaction(on_broker, topic, producer, monkeypatch):
     write = consume._write
 
-    async def write_and_commit(task, records):
-        await write(task, records)
+    async def write_and_commit(task, records, acknowledge):
+        await write(task, records, acknowledge)
         if records[-1].value == b"second":
             producer.commit_transaction()
 
@@ -78,12 +78,9 @@ def test_the_transaction_does_not_move_the_start(on_broker, topic, producer):
     assert on_broker("consume", topic, "--from", "-1", "--exit-at-end")[:2] == (1, "")
 
 
-def test_a_share_group_keeps_the_isolation_of_the_broker(on_broker, shared_broker, topic, producer):
-    start = ConfigChange("share.auto.offset.reset", "earliest")
-    with sync.AdminClient(**shared_broker.client_options) as admin:
-        admin.incremental_alter_configs({ConfigResource.group(topic): [start]})
+def test_a_new_share_group_reads_only_committed_records(on_broker, topic, producer):
     read = ("consume", topic, "--group", topic, "--share")
-    assert on_broker(*read, "--max", "5") == (0, "first\naborted\nsecond\nopen\nlast\n", "")
+    assert on_broker(*read, "--max", "2") == (0, "first\nsecond\n", "")
     assert on_broker(*read, "--isolation-level", "read_committed").status == 2
 
 

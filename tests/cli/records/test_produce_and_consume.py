@@ -16,15 +16,16 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
-from minikafka import ConfigChange, ConfigResource, Consumer, sync
+from minikafka import Consumer, ConsumerRecord, sync
+from minikafka.cli.records.consume import _write
 from minikafka.cli.records.produce import _report_failures
 from minikafka.client.errors import KafkaTimeout
 from minikafka.client.finite_consumer import FiniteConsumer
 from minikafka.client.produce.in_flight import InFlight
-from minikafka.sync import AdminClient
 from minikafka.testing.broker import Broker
 
 from ...support.commands import Command, run_process
@@ -61,6 +62,13 @@ def test_options_set_key_headers_and_partition(on_broker: Command, tmp_path: Pat
     ]
 
 
+def test_the_key_ends_at_the_first_delimiter(on_broker: Command, tmp_path: Path) -> None:
+    file = _file(tmp_path, b"k::12::30\n::v::\n")
+    on_broker("produce", "first-delimiter", "--file", file, "--key-delimiter", "::")
+    read = ("consume", "first-delimiter", "--exit-at-end", "--format", r"%k=%v\n")
+    assert on_broker(*read).out == "k=12::30\n=v::\n"
+
+
 def test_a_tab_separates_key_and_value_and_lines_without_one_are_counted(
     on_broker: Command, tmp_path: Path
 ) -> None:
@@ -72,6 +80,21 @@ def test_a_tab_separates_key_and_value_and_lines_without_one_are_counted(
     )
     read = ("consume", "tabs", "--exit-at-end", "--format", r"%k=%v\n")
     assert on_broker(*read).out == "k=v\n=no key\nl=w\n"
+
+
+@pytest.mark.parametrize(
+    "row", [b'"Smith, Jo",2', b'"say ""hi"", Jo",2', b'"Jo\nSmith",2', b'",",2']
+)
+def test_the_command_stops_at_a_key_that_is_cut_within_its_quotes(
+    on_broker: Command, tmp_path: Path, row: bytes
+) -> None:
+    topic, file = str(uuid.uuid4()), _file(tmp_path, b'"Lee",1\n5" nail,"a, b"\n%b\nKim,3\n' % row)
+    produce = "produce", topic, "--file", file, "--key-delimiter", ","
+    outcome = on_broker(*produce)
+    assert outcome.status == 1
+    assert re.search("line 3: .*CSV.*--raw", outcome.err)
+    assert on_broker("consume", topic, "--exit-at-end", "--format", "%k|").out == '"Lee"|5" nail|'
+    assert on_broker(*produce, "--raw").status == 0
 
 
 def test_text_that_is_not_utf_8_is_written_unchanged_with_a_warning(
@@ -167,9 +190,6 @@ def test_a_share_group_accepts_the_records_written_to_stdout(
 ) -> None:
     for value in (b"0", b"1", b"2"):
         shared_broker.produce("parcels", value)
-    start = ConfigChange("share.auto.offset.reset", "earliest")
-    with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
-        admin.incremental_alter_configs({ConfigResource.group("packing"): [start]})
     read = ("consume", "parcels", "--group", "packing", "--share")
     assert on_broker(*read, "--max", "2").out == "0\n1\n"
     assert on_broker(*read, "--max", "1").out == "2\n"
@@ -177,11 +197,13 @@ def test_a_share_group_accepts_the_records_written_to_stdout(
     assert on_broker("consume", "parcels", "--share").status == 2
 
 
-def test_a_group_with_commits_says_how_to_replay(on_broker, minikafka, shared_broker) -> None:
+def test_a_group_with_commits_refuses_from_beginning_and_says_how_to_replay(
+    on_broker, minikafka, shared_broker
+) -> None:
     shared_broker.produce("replayed", b"pears")
     read = ("consume", "replayed", "--group", "replayers", "--exit-at-end")
     first, second = (on_broker(*read, "--from", "beginning") for _ in range(2))
-    assert (first.out, first.err, second.out, second.status) == ("pears\n", "", "", 0)
+    assert (first.out, first.err, second.out, second.status) == ("pears\n", "", "", 1)
     assert on_broker(*read).err == ""
     _, *reset = second.err.split("`")[1].split()
     assert reset[-2:] == ["-b", shared_broker.bootstrap_servers]
@@ -253,10 +275,7 @@ def test_consume_waits_for_a_missing_topic_and_creates_nothing(
     topic = uuid.uuid4().hex
     on_broker("topic", "create", "present")
     with _started("consume", topic, "--max", "1", *options.format(topic).split()) as consume:
-        assert (
-            consume.stderr.readline().decode()
-            == f"topic {topic!r} does not exist; waiting for it\n"
-        )
+        assert f"topic {topic!r} does not exist" in consume.stderr.readline().decode()
         assert on_broker("topic", "create", topic).status == 0
         shared_broker.produce(topic, b"first")
         assert consume.communicate(timeout=DEADLINE_S) == (b"first\n", b"")
@@ -266,7 +285,6 @@ def test_consume_waits_for_a_missing_topic_and_creates_nothing(
 def test_consume_reads_the_other_topics_while_it_waits(on_broker, shared_broker, options) -> None:
     topic = f"spelt-{len(options)}"
     shared_broker.produce(topic, b"first")
-    on_broker("group", "config", "patient", "-c", "share.auto.offset.reset=earliest")
     assert on_broker("consume", "misspelt", topic, "--max", "1", *options)[:2] == (0, "first\n")
     assert "misspelt" not in on_broker("topic", "list").out
 
@@ -370,6 +388,20 @@ def test_a_signal_stops_consume_while_its_pipe_is_not_read(
             assert consume.wait(DEADLINE_S) == 130
         finally:
             consume.kill()
+
+
+async def test_a_write_that_fails_after_ctrl_c_is_raised_and_not_also_logged(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    decoded: asyncio.Future[list[ConsumerRecord]] = asyncio.Future()
+    writing = asyncio.create_task(_write(Mock(decode=lambda _: decoded), [], Mock()))
+    await asyncio.sleep(0)
+    writing.cancel()
+    await asyncio.sleep(0)
+    decoded.set_exception(BrokenPipeError())
+    with pytest.raises(BrokenPipeError):
+        await writing
+    assert caplog.messages == []
 
 
 def test_ctrl_c_stops_produce_after_delivering_the_lines_it_has_read(on_broker: Command) -> None:

@@ -17,7 +17,7 @@ from minikafka.testing.broker import Broker
 from ...support.commands import Command, read_output
 from ...support.waiting import block_until
 
-Completed = Callable[[str, str], list[str]]
+type Completed = Callable[[str, str], list[str]]
 
 
 @pytest.fixture

@@ -41,4 +41,4 @@ class Running:
         return self.process.wait(DEADLINE_S)
 
 
-Start = Callable[..., Running]
+type Start = Callable[..., Running]

@@ -6,10 +6,10 @@ import uuid
 import pytest
 
 from minikafka.cli.work import dead_letters
-from minikafka.client.work.dead_letters.resend_log import BLOCK_OFFSETS
 from minikafka.sync import Producer
 from minikafka.tasks import Job, Queue
 from minikafka.testing import Queues
+from minikafka.worker.dead_letters.resend_log import BLOCK_OFFSETS
 
 from ...support.dead_letters import NOW_MS, Shop, new_shop
 

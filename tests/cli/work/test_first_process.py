@@ -35,7 +35,7 @@ class Slow(Consumer):
 Worker(Slow("t"), print).run_forever()
 """
 
-Start = Callable[..., tuple[subprocess.Popen, int]]
+type Start = Callable[..., tuple[subprocess.Popen, int]]
 
 
 def children_of(process_id: int) -> list[int]:

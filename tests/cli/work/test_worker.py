@@ -185,7 +185,7 @@ def test_a_handler_can_end_its_children_and_its_threads_do_not_delay_the_exit(
     start: Start, shared_broker: Broker, topic: str
 ):
     with Path("jobs.py").open("a") as file:
-        file.write("import minikafka.client.lifecycle.exit_limit as limit; limit.MIN_WAIT_S = 0")
+        file.write("import minikafka.worker.exit_limit as limit; limit.MIN_WAIT_S = 0")
     shared_broker.produce(topic, b"job")
     worker = start("jobs:forking", "--stop-timeout", "0.01")
     worker.wait_for(f"ended with -{signal.SIGTERM}")

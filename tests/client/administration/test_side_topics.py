@@ -1,4 +1,4 @@
-"""The topics for delayed jobs and dead letters; tests/client/test_worker_side_tasks has more."""
+"""The topics for delayed jobs and dead letters; tests/worker/test_worker_side_tasks has more."""
 
 import pytest
 

@@ -16,8 +16,6 @@ from collections import Counter
 from operator import length_hint
 from random import Random
 
-import gevent
-
 from minikafka import KafkaError, KafkaTimeout, NewTopic, TopicPartition
 from minikafka.client.blocking import lending
 from minikafka.sync import AdminClient, Consumer, Producer
@@ -80,7 +78,7 @@ class Run:
         self.ends[name] += count
 
     def read(
-        self, consumer: Consumer, limit: gevent.Timeout | None = None
+        self, consumer: Consumer, limit: contextlib.AbstractContextManager | None = None
     ) -> TopicPartition | None:
         """Check the next record, if there is one, and return its partition."""
         try:
@@ -93,6 +91,7 @@ class Run:
             return None
         name = TopicPartition(record.topic, record.partition)
         assert record.offset == record.value == self.expected[name], (record, self.expected)
+        consumer.acknowledge(record)
         self.counts["records"] += 1
         self.expected[name] += 1
         if self.expected[name] == self.ends[name]:
@@ -118,6 +117,8 @@ class Run:
         while self.counts["interrupted reads"] == count:
             delay_s = 10 ** self.random.uniform(-5.5, -3)
             if ends_wait:
+                import gevent  # A free-threaded Python has none.
+
                 self.read(self.first, gevent.Timeout(delay_s, Interrupt()))
                 continue
             signal.setitimer(signal.ITIMER_REAL, delay_s)
@@ -136,7 +137,6 @@ class Run:
     def rebalance(self, _: TopicPartition) -> None:
         """Let the second member join or leave, and read until the partitions have moved."""
         if self.second.subscription():
-            self.second.getmany(0, 0)  # Confirms its last record.
             self.second.unsubscribe()
             while len(self.first.assignment()) < len(self.names):
                 self.read(self.first)

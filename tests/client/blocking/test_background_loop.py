@@ -62,3 +62,17 @@ def test_a_loop_whose_thread_cannot_start_is_not_used_again(monkeypatch):
         with pytest.raises(RuntimeError, match="new thread"):
             background_loop()
     assert module._loops == of_parent
+
+
+def test_a_backlog_of_callbacks_ends_when_they_have_run(monkeypatch):
+    monkeypatch.setattr(module, "MAX_BACKLOG", 1)
+    background, may_end = background_loop(), threading.Event()
+
+    async def add():
+        background.callbacks.add(may_end.wait)
+        return background.callbacks.is_full
+
+    was_full = background.run(add())
+    may_end.set()
+    background.wait_for_callbacks()
+    assert (was_full, background.callbacks.is_full) == (True, False)

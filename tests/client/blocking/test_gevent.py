@@ -19,6 +19,20 @@ with Producer(bootstrap_servers=sys.argv[1]) as producer:
         producer.send("pages", value).add_done_callback(lambda _: called.set())
         called.wait()
 """
+CALL_IN_COROUTINE = """
+import asyncio
+from minikafka.sync import Producer
+
+async def view():
+    before = asyncio.current_task()
+    with Producer(bootstrap_servers=sys.argv[1]) as producer:
+        producer.send_and_wait("pages", b"home")
+    assert asyncio.current_task() is before
+    await asyncio.sleep(0)
+
+asyncio.run(view())  # This call starts the loop of the blocking clients, and the next one finds it.
+asyncio.run(view())
+"""
 ENQUEUE_IN_UVLOOP = """
 import uvloop
 from minikafka.tasks import Queue
@@ -42,6 +56,11 @@ def run(servers: str, options: str, program: str) -> subprocess.CompletedProcess
 @pytest.mark.parametrize("options", ["", "thread=False", "thread=False, select=False"])
 def test_callbacks_run(shared_broker, options):
     ended = run(shared_broker.bootstrap_servers, options, CALLBACKS)
+    assert (ended.returncode, ended.stderr) == (0, "")
+
+
+def test_a_blocking_call_works_inside_a_coroutine(shared_broker):
+    ended = run(shared_broker.bootstrap_servers, "", CALL_IN_COROUTINE)
     assert (ended.returncode, ended.stderr) == (0, "")
 
 

@@ -18,12 +18,12 @@ import pytest
 from minikafka import KafkaError
 from minikafka.client.blocking import posting
 from minikafka.client.blocking.background_loop import background_loop
+from minikafka.client.blocking.producer import MIN_TABLE_RECORDS
 from minikafka.client.blocking.record_future import RecordFuture
 from minikafka.client.errors import ClientNotRunning, KafkaTimeout
-from minikafka.client.produce.bulk import Encoded
 from minikafka.client.produce.partitioner import murmur2
 from minikafka.protocol.errors import ErrorCode, MessageTooLarge
-from minikafka.protocol.records import encode_content, iterate
+from minikafka.protocol.records import iterate
 from minikafka.serializers import json_serializer
 from minikafka.sync import Producer
 
@@ -85,8 +85,14 @@ def values_of(broker: ScriptedBroker) -> list[bytes]:
 
 def can_post(producer: Producer) -> bool:
     """Return whether a small record could be posted."""
-    content, future = encode_content(None, b"v", ()), RecordFuture(producer._background)
-    return producer._asyncio_client.mailbox.post(Encoded(0, content, "t", 0, future))
+    return post(producer, "t", b"v", RecordFuture(producer._background))
+
+
+def post(producer: Producer, topic: str, value: bytes, future: RecordFuture) -> bool:
+    """Try to post a record for a known topic, whether or not the producer accepts records."""
+    client = producer._asyncio_client
+    known = client._running.topics[topic]
+    return client.mailbox.post(client.check(known, topic, value, None, None, 0, None, future))
 
 
 def test_send_returns_without_the_loop_and_keeps_the_record_as_it_was(leader):
@@ -194,15 +200,16 @@ def test_the_wait_for_the_serializer_of_another_thread_has_a_limit(leader):
 
 
 def test_a_record_that_is_posted_while_the_loop_takes_others_stays_counted(leader, monkeypatch):
-    def post_meanwhile(records):
+    def post_meanwhile(span):
         monkeypatch.undo()
         assert can_post(producer)
-        return posting.room_for(records)
+        mailbox._on_span(span)
 
     with producer_of(leader) as producer:
-        monkeypatch.setattr(posting, "room_for", post_meanwhile)
+        mailbox = producer._asyncio_client.mailbox
+        monkeypatch.setattr(mailbox, "_on_span", post_meanwhile)
         producer.send("t", b"v")
-        block_until(lambda: posting.room_for is not post_meanwhile)
+        block_until(lambda: mailbox._on_span is not post_meanwhile)
         producer.flush()
         assert producer._asyncio_client.mailbox._size_bytes == 0
 
@@ -241,7 +248,7 @@ def test_many_records_share_one_wake_up(leader):
     with producer_of(leader) as producer:
         mailbox, wake_ups = producer._asyncio_client.mailbox, []
         take = mailbox.take
-        mailbox.take = lambda: (wake_ups.append(len(mailbox._records)), take())
+        mailbox.take = lambda: (wake_ups.append(len(mailbox._records) // posting.WIDTH), take())
         with paused_loop():
             futures = [producer.send("t", b"v") for _ in range(100)]
         background_loop().run(asyncio.sleep(0))
@@ -289,8 +296,11 @@ def delay_wake_ups(producer: Producer) -> None:
 
 
 def test_later_calls_come_after_posted_records_whose_wake_up_is_late(leader):
-    large = bytes(posting.MAX_POSTED_BYTES)
+    large, many = bytes(posting.MAX_POSTED_BYTES), [b"v"] * MIN_TABLE_RECORDS
     with producer_of(leader) as producer:
+        delay_wake_ups(producer)
+        producer.send("t", b"before a list")
+        producer.send_many("t", many)
         delay_wake_ups(producer)
         producer.send("t", b"before a large record")
         producer.send("t", large)
@@ -300,7 +310,14 @@ def test_later_calls_come_after_posted_records_whose_wake_up_is_late(leader):
         assert future.done()
         delay_wake_ups(producer)
         producer.send("t", b"before close")
-    assert values_of(leader) == [b"before a large record", large, b"before flush", b"before close"]
+    assert values_of(leader) == [
+        b"before a list",
+        *many,
+        b"before a large record",
+        large,
+        b"before flush",
+        b"before close",
+    ]
 
 
 def test_a_posted_record_whose_wake_up_is_late_is_in_its_own_transaction_or_none(shared_broker):
@@ -312,8 +329,7 @@ def test_a_posted_record_whose_wake_up_is_late_is_in_its_own_transaction_or_none
             producer.send(name, b"inside")
         delay_wake_ups(producer)
         between = RecordFuture(producer._background)
-        record = Encoded(0, encode_content(None, b"between", ()), name, 0, between)
-        assert producer._asyncio_client.mailbox.post(record)
+        assert post(producer, name, b"between", between)
         with producer.transaction():
             assert between.refusal is not None
     assert [each.value for each in shared_broker.records(name)] == [b"inside"]
@@ -367,7 +383,7 @@ def test_send_itself_raises_for_an_invalid_record(leader, record, error):
 
 def test_a_record_for_an_unknown_partition_is_not_posted(leader):
     with producer_of(leader) as producer:
-        assert producer._asyncio_client.mailbox.topic("t", 1) is None
+        assert producer._asyncio_client.mailbox.running.topic("t", 1) is None
 
 
 def test_a_full_buffer_stops_send_at_the_same_record_as_without_posting(leader):
@@ -416,7 +432,8 @@ def test_send_waits_for_a_loop_that_runs_only_while_its_callers_wait(leader, mon
 def test_a_posted_record_is_sent_although_another_thread_has_taken_its_room(leader):
     with producer_of(leader, buffer_memory_bytes=100_000) as producer, paused_loop():
         running = producer._asyncio_client._running
-        fill = partial(running.append, "t", 0, 0, None, bytes(99_900), (), running.now_ms)
+        record = "t", 0, 0, None, bytes(99_900), b"\0", 99_925
+        fill = partial(running.accumulator.append, *record, running.now_ms)
         background_loop().loop.call_soon_threadsafe(fill)
         producer.send("t", bytes(1000))
     assert list(map(len, values_of(leader))) == [99_900, 1000]
@@ -476,7 +493,7 @@ def test_send_raises_if_the_end_of_a_transaction_has_just_emptied_the_mailbox(sh
     def send_and_end(timeout_ms):
         """In the loop: let another thread send, until it has returned or waits for the loop."""
         sending.append(pool.submit(producer.send, name, b"late"))
-        block_until(lambda: sending[0].done() or client.take_posted.called)
+        block_until(lambda: sending[0].done() or client.take_posted.call_count > 1)
         return end_in_sender(timeout_ms)
 
     name, sending = f"emptied-{end}", []
@@ -530,7 +547,7 @@ def test_posted_records_are_sent_again_after_a_lost_response(monkeypatch, has_tl
 def interrupted_after(line_count: int) -> Iterator[None]:
     """Raise Interrupt in this thread when it has run so many lines of `send` and `post`."""
     lines = itertools.count()
-    steps = Producer.send, Producer._send, Producer._post, posting.Mailbox.post
+    steps = Producer.send, Producer._send, posting.Mailbox.post
     codes = [each.__code__ for each in steps]
 
     def trace(frame, event, _):

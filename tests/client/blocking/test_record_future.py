@@ -5,6 +5,7 @@ import concurrent.futures
 import gc
 import tracemalloc
 import weakref
+from sysconfig import get_config_var
 
 import pytest
 
@@ -33,7 +34,8 @@ def test_waiting_records_take_little_more_memory_than_their_bytes(producer):
         used_bytes, _ = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert used_bytes < 4 * 5000 * 100
+    factor = 5 if get_config_var("Py_GIL_DISABLED") else 4  # There, objects have larger headers.
+    assert used_bytes < factor * 5000 * 100
 
 
 def test_a_dropped_future_is_kept_until_its_callback_has_run(producer):
@@ -68,7 +70,7 @@ def test_futures_follow_their_records_through_repeated_splits(shared_broker, pro
         future = producer.send("futures-split", bytes(100))
         future.add_done_callback(lambda done: offsets.append(done.result().offset))
     too_large = producer.send("futures-split", bytes(1000))
-    producer.flush()
+    producer.flush(raise_errors=False)
     assert offsets == list(range(1, 40, 2))
     assert isinstance(too_large.exception(0), MessageTooLarge)
 
@@ -117,7 +119,7 @@ def test_the_standard_library_can_wait_for_futures(shared_broker, name, is_finis
     with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
         futures = producer.send_many(topic, [b"0", bytes(1000), b"1"])
         if is_finished:
-            producer.flush()
+            producer.flush(raise_errors=False)
         WAITS[name](futures)
         first, large, last = futures
         assert (first.result(0).offset, last.result(0).offset) == (0, 1)

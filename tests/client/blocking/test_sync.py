@@ -23,8 +23,8 @@ import pytest
 import minikafka
 from minikafka import KafkaError, NewTopic, RebalanceListener, RecordMetadata, TopicPartition, sync
 from minikafka.client import cluster
+from minikafka.client.blocking import background_loop as loop_module
 from minikafka.client.blocking import record_future
-from minikafka.client.blocking import sync as client_sync
 from minikafka.client.blocking.background_loop import background_loop
 from minikafka.client.errors import CannotConnect, ClientNotRunning, KafkaTimeout
 from minikafka.protocol.errors import ErrorCode
@@ -150,7 +150,7 @@ def test_failed_records_fail_their_futures_with_one_log_line(shared_broker, capl
             producer.close(timeout=0)
         for future in futures:
             assert isinstance(future.exception(timeout=30), KafkaTimeout)
-    logged = [each.getMessage() for each in caplog.records if each.name == client_sync.__name__]
+    logged = [each.getMessage() for each in caplog.records if each.name == loop_module.log.name]
     assert logged == [
         "records were not delivered: the producer was closed before this record was delivered"
     ]
@@ -213,7 +213,7 @@ def test_a_cluster_view_shows_topics_partitions_and_segments(shared_broker):
 
 
 VIEWS = [
-    (getattr(cluster, name), getattr(client_sync, name))
+    (getattr(cluster, name), getattr(sync, name))
     for name in ("Topic", "Partition", "BrokerTopic", "Replica")
 ]
 
@@ -354,6 +354,19 @@ def test_a_logging_handler_can_send_the_warnings_of_its_producer(shared_broker, 
     assert (future.exception() is None) == (topic == "sync-log")
 
 
+def test_the_failure_of_a_long_list_from_a_logging_handler_is_not_logged(shared_broker, caplog):
+    topic, background, sent = "sync-long-log", background_loop(), []
+    shared_broker.create_topic(topic, 1, configs={"cleanup.policy": "compact"})
+    with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
+        background.loop.call_soon_threadsafe(
+            background.logs.add, lambda: sent.append(producer.send_many(topic, [b"v"] * 100))
+        )
+        block_until(lambda: sent)
+        producer.flush()
+        assert all(each.exception() for each in sent[0])
+    assert "not delivered" not in caplog.text
+
+
 def test_a_call_raises_while_the_loop_is_blocked(shared_broker, monkeypatch):
     lock = threading.Lock()
     with Producer(bootstrap_servers=shared_broker.bootstrap_servers) as producer:
@@ -383,7 +396,7 @@ def interrupts() -> Iterator[Callable[[], object]]:
 
     def interrupt(_: int, frame: Any) -> None:
         packages = (each.f_globals.get("__package__") for each, _ in traceback.walk_stack(frame))
-        if client_sync.__package__ in packages:
+        if loop_module.__package__ in packages:
             raise Interrupt
 
     before = signal.signal(signal.SIGALRM, interrupt)
@@ -556,8 +569,8 @@ def test_an_open_member_leaves_its_group_at_exit(shared_broker):
             bootstrap_servers=BOOTSTRAP, group_id="left", auto_offset_reset="earliest"
         ).start()
         consumer.subscribe(["sync-left"], listener=RebalanceListener())
-        print(len(consumer.getmany(timeout_ms=30_000, max_records=3)))
-        consumer.commit()
+        print(len(batches := consumer.getmany(timeout_ms=30_000, max_records=3)))
+        consumer.acknowledge(batches)
     """
     create(shared_broker, "sync-left")
     output, errors = finish(start(program, shared_broker))
@@ -572,7 +585,8 @@ def test_an_open_member_leaves_its_group_at_exit(shared_broker):
 def test_ctrl_c_interrupts_a_blocking_call(shared_broker, wait):
     program = f"""
         from minikafka.sync import Consumer
-        with Consumer("sync-empty", bootstrap_servers=BOOTSTRAP) as consumer:
+        options = dict(bootstrap_servers=BOOTSTRAP, allow_auto_create_topics=True)
+        with Consumer("sync-empty", **options) as consumer:
             try:
                 print("waits", flush=True)
                 {wait}

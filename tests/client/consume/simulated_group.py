@@ -100,6 +100,7 @@ class Member(RebalanceListener):
         self.group = group
         self.process = group.loop.new_process(f"127.0.3.{len(group.members)}", "member")
         self.consumer = group.consumer(**options)
+        self._acknowledges = options.get("enable_auto_commit") is None
         self.consumer.subscribe(["t"], listener=self)
         self.dies_at_first_record = False
         """Whether it crashes at a record of a partition in which the group has processed none."""
@@ -127,3 +128,5 @@ class Member(RebalanceListener):
                 self.kill()
             await asyncio.sleep(0.01)  # A killed process ends here.
             self.group.processed.append((name, record.offset))
+            if self._acknowledges:
+                self.consumer.acknowledge(record)

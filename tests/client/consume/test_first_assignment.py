@@ -5,13 +5,14 @@ import uuid
 
 import pytest
 
-from minikafka import RebalanceListener, TopicPartition
+import minikafka
+from minikafka import NoOffset, RebalanceListener, TopicPartition
 from minikafka.client.consume import positions
 from minikafka.client.consume.first_assignment import HANDOVER_MS, FirstAssignment, LogEnd, Start
 from minikafka.client.network.requests import EARLIEST
 from minikafka.sync import AdminClient, Consumer
 
-from ...support.waiting import DEADLINE_MS, block_until
+from ...support.waiting import DEADLINE_MS, DEADLINE_S, block_until
 from .simulated_group import SimulatedGroup
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
@@ -100,17 +101,97 @@ def test_a_seek_to_the_end_means_the_end_at_that_time(shared_broker, topic, opti
         assert consumer.getone().value == b"new"
 
 
-@pytest.mark.parametrize("seek", [Consumer.seek_to_beginning, Consumer.seek_to_end, None])
-def test_a_committed_offset_comes_first(shared_broker, topic, options, seek, caplog):
+@pytest.fixture
+def begun(shared_broker, topic) -> None:
+    """The group has committed the old record. A second partition has a record and no commit."""
     shared_broker.produce(topic, b"next")
     with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
         admin.alter_group_offsets(topic, {TopicPartition(topic, 0): 1})
+        admin.create_partitions({topic: 2})
+    shared_broker.produce(topic, b"other", partition=1)
+
+
+@pytest.mark.usefixtures("begun")
+@pytest.mark.parametrize(
+    "seek",
+    [Consumer.seek_to_beginning, Consumer.seek_to_end, lambda consumer: consumer.seek_to_time(0)],
+    ids=["beginning", "end", "time"],
+)
+def test_after_an_early_seek_a_group_with_commits_reads_nothing(topic, options, seek):
     with Consumer(topic, **options) as consumer:
-        if seek:
-            seek(consumer)
+        seek(consumer)
+        for _ in range(2):
+            with pytest.raises(NoOffset, match=f"{topic}-0.*on_partitions_assigned"):
+                consumer.getone()
+        consumer.seek_to_beginning()
+        values = []
+        for record in consumer.until_end():
+            values.append(record.value)
+            consumer.acknowledge(record)
+    assert sorted(values) == [b"next", b"old", b"other"]
+
+
+@pytest.mark.usefixtures("begun")
+def test_a_refused_seek_ends_a_read_to_the_end_and_keeps_the_commits(topic, options):
+    with Consumer(topic, **options) as consumer:
+        consumer.seek_to_beginning()
+        with pytest.raises(NoOffset):
+            next(iter(consumer.until_end()))
+    with Consumer(topic, **options) as consumer:
         assert consumer.getone().value == b"next"
-    count = 1 if seek else 0
-    block_until(lambda: sum(each.name == positions.log.name for each in caplog.records) == count)
+
+
+def test_only_a_seek_to_the_beginning_agrees_with_a_commit_of_0(shared_broker, topic, options):
+    with AdminClient(bootstrap_servers=shared_broker.bootstrap_servers) as admin:
+        admin.alter_group_offsets(topic, {TopicPartition(topic, 0): 0})
+    with Consumer(topic, **options) as consumer:
+        consumer.seek_to_end()
+        with pytest.raises(NoOffset):
+            consumer.getone()
+    with Consumer(topic, **options) as consumer:
+        consumer.seek_to_beginning()
+        assert consumer.getone().value == b"old"
+
+
+@pytest.mark.usefixtures("begun")
+async def test_a_refused_seek_ends_a_worker(topic, options):
+    consumer = minikafka.Consumer(topic, **options)
+    async with asyncio.timeout(DEADLINE_S), minikafka.Worker(consumer, pytest.fail) as worker:
+        await consumer.seek_to_beginning()
+        with pytest.raises(NoOffset):
+            await worker.run()
+
+
+@pytest.mark.parametrize("protocol", ["eager", "cooperative", "consumer"])
+def test_a_seek_stays_refused_after_a_rebalance(protocol):
+    async def story(group):
+        await group.admin.alter_group_offsets("g", {T0: 1, T1: 1})
+        async with group.consumer() as consumer:
+            await consumer.seek_to_beginning()
+            with pytest.raises(NoOffset):
+                await consumer.getmany(10_000)
+            async with group.consumer() as other:
+                while not other.assignment():
+                    await asyncio.gather(
+                        consumer.getmany(500), other.getmany(500), return_exceptions=True
+                    )
+                with pytest.raises(NoOffset):
+                    await consumer.getmany(10_000)
+
+    SimulatedGroup(protocol).run(story)
+
+
+def test_a_refused_seek_also_holds_back_the_partitions_without_a_commit():
+    async def story(group):
+        await group.admin.alter_group_offsets("g", {T0: 1})
+        async with group.consumer() as consumer:
+            await consumer.seek_to_beginning()
+            for _ in range(3):
+                with pytest.raises(NoOffset):
+                    await consumer.getmany(10_000)
+                await asyncio.sleep(1)  # simulated time, in which a fetch could bring records
+
+    SimulatedGroup("eager").run(story)
 
 
 def test_a_seek_waits_for_a_topic_that_is_about_to_appear():

@@ -21,6 +21,7 @@ def new_consumer(shared_broker, monkeypatch, request):
         topic,
         bootstrap_servers=shared_broker.bootstrap_servers,
         group_id=group_id,
+        enable_auto_commit=True,
         group_protocol=request.param,
         auto_offset_reset="earliest",
     )

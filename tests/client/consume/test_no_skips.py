@@ -157,6 +157,7 @@ def test_a_topic_that_is_created_later_is_read_from_its_first_record(kind, way, 
 def test_a_static_member_gets_the_partitions_that_were_added_during_its_restart(kind, added):
     async def story(group):
         options = {"group_instance_id": "static", "auto_offset_reset": "earliest"}
+        options["enable_auto_commit"] = True
         before = await first_member(group, **options)
         generation = before.consumer.group_metadata().generation
         before.reading.cancel()

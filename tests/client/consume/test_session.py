@@ -11,7 +11,6 @@ import pytest
 from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer, TopicPartition
 from minikafka.client.consume.session import Listeners, RebalanceListener
 from minikafka.client.errors import ClientNotRunning, KafkaTimeout
-from minikafka.client.network import retry_warnings
 from minikafka.protocol.api.leave_group import LeaveGroupRequest
 from minikafka.protocol.errors import ErrorCode, IllegalGeneration, InvalidRecord
 from minikafka.testing.broker import Broker
@@ -59,6 +58,7 @@ def consumer_of(broker: Broker, *topics: str, **options: Any) -> Consumer:
         "auto_offset_reset": "earliest",
         "fetch_max_wait_ms": 20,
         "metadata_max_age_ms": 50,
+        "enable_auto_commit": True,
     }
     if options.get("group_protocol") != "consumer":
         defaults["heartbeat_interval_ms"] = 50
@@ -186,11 +186,8 @@ async def test_assign_commits_the_positions_of_the_previous_partitions(shared_br
         assert await consumer.committed(("assigned-anew", 0)) == 2
 
 
-async def test_a_missing_topic_is_an_error_only_at_the_start(shared_broker):
-    options: dict[str, Any] = {"group_id": "later", "allow_auto_create_topics": False}
-    with pytest.raises(KafkaError, match="no topic 'not-yet'"):
-        await consumer_of(shared_broker, "not-yet", default_api_timeout_ms=200, **options).start()
-    async with consumer_of(shared_broker, **options) as consumer:
+async def test_a_running_consumer_can_subscribe_to_a_missing_topic(shared_broker):
+    async with consumer_of(shared_broker, group_id="later") as consumer:
         consumer.subscribe(["not-yet"])
         assert await consumer.getmany(timeout_ms=50) == {}
         await create(shared_broker, "not-yet")
@@ -222,13 +219,13 @@ async def test_a_refused_topic_raises_its_error_until_it_is_available(
 async def test_a_missing_topic_is_logged_and_named_after_a_timeout(
     scripted, cluster, group, group_id, caplog, monkeypatch
 ):
-    monkeypatch.setattr(retry_warnings, "LOG_AFTER_MS", 0)
+    monkeypatch.setattr("minikafka.client.network.missing_topics.WARN_AFTER_MS", 0)
     cluster.topic_error = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     consumer = member_at(scripted, group_id=group_id)
     await consumer.unsubscribe()
     async with consumer:
         consumer.subscribe(["t"])
-        await until(lambda: "Metadata (topic 't') failed, retrying" in caplog.text)
+        await until(lambda: "topic 't' does not exist" in caplog.text)
         with pytest.raises(KafkaTimeout, match=r"no partitions assigned .*topic 't': .*not exist"):
             await consumer.getone(timeout_ms=1)
 
@@ -310,7 +307,7 @@ async def test_close_commits_all_but_the_record_at_which_a_loop_ends(shared_brok
     assert sorted(numbers) == list(range(COUNT))
 
 
-async def test_close_after_an_exception_commits_nothing(shared_broker, topic):
+async def test_close_after_an_exception_leaves_out_the_failed_record(shared_broker, topic):
     async def fail() -> None:
         async with reader_of(shared_broker, topic) as consumer:
             async for record in consumer:
@@ -409,19 +406,19 @@ async def poll_many(consumer: Consumer) -> None:
 
 
 @pytest.mark.parametrize("poll", [poll_one, poll_many])
-async def test_an_exception_after_an_empty_poll_commits_nothing(scripted, group, poll):
+async def test_an_empty_poll_acknowledges_also_if_an_exception_follows(scripted, group, poll):
     async def fail() -> None:
         async with member_at(scripted, enable_auto_commit=True) as consumer:
-            await take(consumer, 10)  # and give the records to another task
+            await take(consumer, 10)
             await poll(consumer)
-            raise ZeroDivisionError("that task has failed")
+            raise ZeroDivisionError
 
     with pytest.raises(ZeroDivisionError):
         await fail()
-    assert group.committed == {}
+    assert group.committed == {T0: 10}
 
 
-@pytest.mark.parametrize(("group_id", "next_offset"), [("g", 0), (None, 3)])
+@pytest.mark.parametrize(("group_id", "next_offset"), [("g", 2), (None, 3)])
 async def test_after_a_restart_only_a_group_reads_the_failed_record_again(
     scripted, group, group_id, next_offset
 ):
@@ -440,7 +437,9 @@ async def test_after_a_restart_only_a_group_reads_the_failed_record_again(
 
 @pytest.mark.parametrize("group_id", ["g", None])
 async def test_a_seek_between_close_and_start_is_kept(scripted, group, group_id):
-    consumer = Consumer(bootstrap_servers=scripted.bootstrap_servers, group_id=group_id)
+    consumer = Consumer(
+        bootstrap_servers=scripted.bootstrap_servers, group_id=group_id, max_unacknowledged=2
+    )
     consumer.assign([T0])
     consumer.seek(T0, 0)
     for offset in (0, 5):
@@ -644,7 +643,7 @@ async def test_close_does_not_join_again(scripted, group):
 
 async def test_a_consumer_with_assigned_partitions_commits_without_membership(scripted, group):
     async with Consumer(
-        bootstrap_servers=scripted.bootstrap_servers, group_id="g", auto_offset_reset="earliest"
+        bootstrap_servers=scripted.bootstrap_servers, group_id="g", enable_auto_commit=True
     ) as consumer:
         consumer.assign([T0])
         await take(consumer, 4)

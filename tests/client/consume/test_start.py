@@ -51,7 +51,8 @@ def test_the_code_has_the_rows_of_its_docstring_in_the_same_order():
     assert names == [name for name, _, _ in table()[2:]]
 
 
-def test_the_reference_has_the_same_table():
+def test_the_reference_has_the_rows_that_apply_to_any_auto_offset_reset():
     reference = Path(__file__).parents[3] / "docs" / "consumer-reference.md"
-    head, _, *rows = (f"| {condition} | {start} |" for _, condition, start in table())
+    lines = (f"| {condition} | {start} |" for _, condition, start in table())
+    head, _, *rows = (line for line in lines if '"latest"' not in line)
     assert "\n".join([head, "|---|---|", *rows, "\n"]) in reference.read_text(encoding="utf-8")

@@ -394,23 +394,19 @@ async def test_only_with_auto_commit_a_partition_stays_added(cluster, scripted, 
         assert (unread.start_of(T1, much_later_ms) is not None) == (options is AUTOMATIC)
 
 
-@pytest.mark.parametrize("is_finished", [True, False])
-async def test_close_repeats_a_commit_without_a_lookup(scripted, group, is_finished):
+async def test_close_repeats_a_commit_without_a_lookup(scripted, group):
     async with member_at(scripted, **AUTOMATIC) as consumer:
         await read_new_record(group, consumer)
         await consumer.commit()
         lookups = len(scripted.requests_of(OFFSET_FETCH))
-        await consumer._stop(has_failed=not is_finished)
     assert group.commits == [{T0: 10}, {T0: 11}, {T0: 11}]
     assert len(scripted.requests_of(OFFSET_FETCH)) == lookups
 
 
-@pytest.mark.parametrize("has_failed", [True, False])
-async def test_close_keeps_the_offset_of_a_transaction(scripted, group, has_failed):
+async def test_close_keeps_the_offset_of_a_transaction(scripted, group):
     async with member_at(scripted, **AUTOMATIC) as consumer:
         await read_new_record(group, consumer)
         group.committed[T0] = 11
-        await consumer._stop(has_failed=has_failed)
     assert group.committed[T0] == 11
 
 
@@ -464,7 +460,9 @@ def test_the_start_is_reported_once_a_regular_commit_is_due(kind):
 
 def test_the_last_commit_has_changed_and_unchanged_positions():
     async def story(group):
-        async with group.consumer(auto_commit_interval_ms=60_000) as consumer:
+        async with group.consumer(
+            auto_commit_interval_ms=60_000, enable_auto_commit=True
+        ) as consumer:
             await group.write()
             await take(consumer, 2)
             assert await consumer.getmany() == {}

@@ -16,8 +16,8 @@ from minikafka.client.delay.steps import (
     STEP_COUNT,
     DelayedRecord,
     delay_topic_of,
+    delayed_record_of,
     due_time_ms,
-    job_of,
     longest_next_step,
     next_record,
     wait_ms,
@@ -47,7 +47,7 @@ def test_a_job_arrives_unchanged_and_never_early_and_lateness_does_not_add_up(la
         while (moved := next_record(job, now_ms)).topic != "t":
             record = stored(moved)
             assert 0 <= record.partition < STEP_COUNT
-            assert job_of(record, "t") == job
+            assert delayed_record_of(record, "t") == job
             now_ms += wait_ms(record, now_ms) + late_ms
             assert wait_ms(record, now_ms) == 0
             moves += 1
@@ -109,7 +109,7 @@ def test_a_clock_that_is_behind_for_a_while_puts_a_job_into_no_longer_step_than_
 )
 def test_a_record_without_a_valid_ticket_is_no_job_and_does_not_wait(headers):
     record = stored(ProducerRecord("d", b"v", None, headers, 19))
-    assert (job_of(record, "t"), wait_ms(record, NOW_MS)) == (None, 0)
+    assert (delayed_record_of(record, "t"), wait_ms(record, NOW_MS)) == (None, 0)
     assert delay_steps.parked(record) == ProducerRecord("d", b"v", None, headers, STEP_COUNT)
 
 

@@ -44,7 +44,9 @@ def response_to(request: OffsetFetchRequest, code: ErrorCode, partition_code: Er
         partitions = [
             OffsetFetchResponsePartitions(**_fields(index, partition_code)) for index in indexes
         ]
-        topics = [OffsetFetchResponseTopics(name="t", partitions=[] if code else partitions)]
+        topic = OffsetFetchResponseTopics(name="t", partitions=[] if code else partitions)
+        topic.topic_id = wanted[0].topic_id if wanted else topic.topic_id
+        topics = [topic]
         group = OffsetFetchResponseGroup(group_id="g", topics=topics, error_code=int(code))
         return OffsetFetchResponse(groups=[group])
     wanted = request.topics
@@ -89,7 +91,8 @@ async def test_every_response_version_returns_the_committed_offsets(scripted, ve
         if version >= 2:
             assert await fetch_committed(coordinator, None, DEADLINE_MS) == committed
     assert {spoken for key, spoken, _ in scripted.requests if key == OFFSET_FETCH} == {
-        min(version, 9)
+        version,
+        min(version, 9),  # Only a request for named partitions has topic ids.
     }
 
 

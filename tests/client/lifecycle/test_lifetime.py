@@ -142,7 +142,7 @@ async def test_closing_for_the_program_has_a_time_limit(scripted, monkeypatch, c
     assert "1 records for t-0 were not delivered" in caplog.messages[0]
 
 
-@pytest.mark.parametrize(("is_done", "committed"), [(False, {}), (True, {("t", 0): 10})])
+@pytest.mark.parametrize(("is_done", "committed"), [(False, {("t", 0): 9}), (True, {("t", 0): 10})])
 async def test_a_consumer_left_open_commits_only_finished_records(
     scripted, group, is_done, committed
 ):
@@ -165,7 +165,7 @@ async def test_a_consumer_left_open_commits_only_finished_records(
 @pytest.mark.parametrize(
     "error", [ZeroDivisionError(), asyncio.CancelledError(), SystemExit(1), SystemExit()]
 )
-async def test_close_in_finally_commits_nothing_after_a_failure(scripted, group, caplog, error):
+async def test_close_in_finally_leaves_out_the_failed_record(scripted, group, caplog, error):
     consumer = await member_at(scripted, enable_auto_commit=True).start()
     consumer.subscribe(["t"])
     with contextlib.suppress(type(error)):
@@ -174,19 +174,8 @@ async def test_close_in_finally_commits_nothing_after_a_failure(scripted, group,
             raise error
         finally:
             await consumer.close()
-    assert group.committed == {}
-    assert len(caplog.records) == 1
-
-
-async def test_an_exception_from_before_the_consumer_is_no_failure(scripted, group):
-    try:
-        raise ImportError
-    except ImportError:
-        consumer = await member_at(scripted, enable_auto_commit=True).start()
-        consumer.subscribe(["t"])
-        await take(consumer, 10)
-        await consumer.close()
     assert group.committed == {("t", 0): 9}
+    assert len(caplog.records) == 1
 
 
 def test_a_cluster_keeps_its_last_view_after_its_loop(address, topic):

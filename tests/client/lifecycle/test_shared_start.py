@@ -82,3 +82,14 @@ async def test_a_call_during_the_clean_up_starts_again():
     cleaned_up.set()
     await second
     assert starts == 2
+
+
+async def test_an_error_is_not_logged_because_another_task_was_cancelled(caplog):
+    starts = Starts()
+    first, second = await starts.call(2)
+    first.cancel()
+    await asyncio.wait((first,))
+    starts.results[0].set_exception(OSError("down"))
+    with pytest.raises(OSError, match="down"):
+        await second
+    assert caplog.messages == []

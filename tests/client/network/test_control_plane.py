@@ -16,7 +16,7 @@ from minikafka.protocol.control_frame import MAX_ANSWER_BYTES, SIZE, decode, enc
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import Connector
 
-Answer = Callable[[Any], Any]
+type Answer = Callable[[Any], Any]
 
 
 @asynccontextmanager

@@ -18,7 +18,7 @@ BROKEN = KafkaError.of(ErrorCode.UNKNOWN_SERVER_ERROR)
 DENIED = KafkaError.of(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 REFUSED = CannotConnect("refused")
 
-Step = Callable[[RetryWarnings, int], str | None]
+type Step = Callable[[RetryWarnings, int], str | None]
 
 
 def failing(error: KafkaError, where: str = "t-0", client: int = 1) -> Step:

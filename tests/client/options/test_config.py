@@ -20,7 +20,7 @@ CLIENTS = (AdminClient, Cluster, Consumer, Producer)
 BLOCKING_CLIENTS = (sync.AdminClient, sync.Cluster, sync.Consumer, sync.Producer)
 TEST_OPTIONS = {"random", "wall_clock"}
 """Options for tests, which Kafka lacks."""
-OWN_OPTIONS = {"max_decompressed_bytes"}
+OWN_OPTIONS = {"check_timestamp_unit", "max_decompressed_bytes", "max_unacknowledged"}
 """Other options that Kafka lacks."""
 
 JAVA_NAMES = """

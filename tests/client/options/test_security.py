@@ -172,7 +172,9 @@ async def test_running_clients_survive_a_restart_and_report_a_refusal_at_once(sh
     options = front.options(request_timeout_ms=FOR_EVER_MS, retry_backoff_ms=10)
     producer = Producer(**options, delivery_timeout_ms=2 * FOR_EVER_MS, max_block_ms=FOR_EVER_MS)
     consumer = Consumer(topic, **options, auto_offset_reset="earliest", fetch_max_wait_ms=10)
-    member = Consumer(topic, **options, group_id=topic, fetch_max_wait_ms=10)
+    member = Consumer(
+        topic, **options, group_id=topic, enable_auto_commit=True, fetch_max_wait_ms=10
+    )
     admin = AdminClient(**options)
 
     async def round_trip(value: bytes) -> bool:

@@ -17,12 +17,12 @@ from minikafka.client.produce.accumulator import (
     MAX_IN_FLIGHT,
     NO_ROOM,
     NO_SEQUENCE,
-    TOO_LARGE,
     Accumulator,
     AccumulatorSettings,
     ProducerBatch,
+    record_bytes,
 )
-from minikafka.protocol.records import crc_matches, iterate, read_header
+from minikafka.protocol.records import crc_matches, encode_contents, iterate, read_header
 from minikafka.protocol.topic_partition import TopicPartition
 
 from ...support import effort
@@ -57,7 +57,8 @@ def make_known(**options: Any) -> Accumulator:
 
 def add(accumulator: Accumulator, value: bytes, now_ms: int = 0, partition: int = 0) -> int:
     """Append a record."""
-    result, _ = accumulator.append("t", partition, 1000, None, value, (), lambda: now_ms)
+    room = record_bytes(None, value, ())
+    result, _ = accumulator.append("t", partition, 1000, None, value, b"\0", room, lambda: now_ms)
     return result
 
 
@@ -90,6 +91,16 @@ def test_records_are_added_to_a_batch_until_it_is_full():
     results = [add(accumulator, b"x" * 30) for _ in range(5)]
     assert results == [BATCH_OPENED, ADDED, ADDED, BATCH_FULL, ADDED]
     assert [batch.record_count for batch in accumulator.batches()] == [3, 2]
+
+
+@pytest.mark.parametrize(("count", "later"), [(1, BATCH_FULL), (9, BATCH_OPENED)])
+def test_only_batches_that_were_not_full_add_up_to_a_full_one(count, later):
+    """Otherwise records without a key would leave their next partition after a few of them."""
+    accumulator, contents = make(), encode_contents([None], [bytes(50)], [b"\0"])
+    for _ in range(2):
+        accumulator.extend("t", 0, [1000] * count, contents * count, lambda: 0)
+        accumulator.acknowledge(accumulator.take(T0))
+    assert add(accumulator, b"x") == later
 
 
 def test_a_delivery_gets_the_event_loop_that_reports_its_outcome():
@@ -129,7 +140,6 @@ def test_a_full_buffer_has_no_room_until_a_batch_is_delivered():
 
 def test_a_record_above_the_batch_size_has_its_own_batch():
     accumulator = make()
-    assert add(accumulator, b"x" * 1000) == TOO_LARGE
     assert add(accumulator, b"a") == BATCH_OPENED
     assert add(accumulator, b"x" * 500) == BATCH_FULL
     assert add(accumulator, b"b") == BATCH_OPENED
@@ -139,7 +149,7 @@ def test_a_record_above_the_batch_size_has_its_own_batch():
 def test_a_record_of_the_wrong_type_is_not_added():
     accumulator = make()
     with pytest.raises(TypeError):
-        accumulator.append("t", 0, 1000, None, "text", (), lambda: 0)
+        accumulator.append("t", 0, 1000, None, "text", b"\0", 30, lambda: 0)
     assert list(accumulator.batches()) == []
     assert accumulator.ready(0) == []
     add(accumulator, b"good")
@@ -151,7 +161,7 @@ def test_a_record_with_an_invalid_timestamp_is_not_added(timestamp, error):
     accumulator = make()
     for _ in range(2):  # first in a new batch, then in an existing one
         with pytest.raises(error):
-            accumulator.append("t", 0, timestamp, None, b"x", (), lambda: 0)
+            accumulator.append("t", 0, timestamp, None, b"x", b"\0", 30, lambda: 0)
         add(accumulator, b"good")
     (batch,) = accumulator.batches()
     assert (batch.record_count, list(batch.delivery.timestamps)) == (2, [1000, 1000])
@@ -386,7 +396,7 @@ def test_a_transaction_does_not_continue_after_a_dropped_batch():
     accumulator = make_known(is_transactional=True)
     fill(accumulator, b"1", b"2")
     accumulator.fail(accumulator.take(T0))
-    assert accumulator.has_gap
+    assert accumulator.is_id_spent
     assert accumulator.ready(0) == []
     assert not accumulator.needs_producer_id, "it has to abort first"
 
@@ -610,7 +620,7 @@ def test_no_record_is_lost_duplicated_or_reordered(rounds, max_records):
 
 @pytest.mark.parametrize("compression", [0, 1, 2, 3, 4])
 def test_a_new_sequence_number_changes_only_the_header(compression):
-    batch = ProducerBatch("t", 0, compression, 0, 100)
+    batch = ProducerBatch("t", 0, make(compression=compression).settings, 0)
     for number in range(20):
         batch.builder.append(1000 + number, b"k", b"%d" % number)
     batch.encode(7, 1, 40)

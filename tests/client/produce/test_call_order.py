@@ -5,11 +5,13 @@ import random
 import uuid
 from collections import deque
 from types import MappingProxyType
+from unittest.mock import patch
 
 import pytest
 
 from minikafka import KafkaError, KafkaTimeout, Producer, sync
 from minikafka.client.delay.steps import delay_topic_of
+from minikafka.client.produce.accumulator import Accumulator
 from minikafka.client.produce.call_order import Place
 from minikafka.serializers import json_serializer
 
@@ -27,11 +29,11 @@ def numbers_in(broker, topic):
 
 def test_the_line_empties_in_one_step_when_its_first_call_ends():
     lines, done = {}, []
-    with Place(lines, "a") as first, Place(lines, "b") as other:
-        failing, second, third = (Place(lines, "a") for _ in range(3))
-        third.finish_in_turn(lambda: done.append(3))
-        second.finish_in_turn(lambda: done.append(2))
-        other.finish_in_turn(lambda: done.append("other topic"))
+    with Place(lines, "a") as first, Place(lines, "b", is_single=True) as other:
+        failing, second, third = (Place(lines, "a", is_single=True) for _ in range(3))
+        third.in_turn(lambda: done.append(3))
+        second.in_turn(lambda: done.append(2))
+        other.in_turn(lambda: done.append("other topic"))
         with failing:
             pass
         first.in_turn(lambda: done.append(1))
@@ -95,13 +97,35 @@ async def test_a_missing_topic_holds_up_no_other_topic(shared_broker, topic):
 
 
 @pytest.mark.broker_process
-async def test_the_wait_behind_an_earlier_call_ends_and_its_record_is_dropped(shared_broker, topic):
+@pytest.mark.parametrize("buffer_memory_bytes", [2000, 1 << 20])
+async def test_the_wait_behind_a_long_send_many_does_not_count_for_max_block_ms(
+    shared_broker, topic, buffer_memory_bytes
+):
+    sizes = {"buffer_memory_bytes": buffer_memory_bytes, "batch_size_bytes": 300}
+    async with Producer(**shared_broker.client_options, **sizes, max_block_ms=1500) as producer:
+        await producer.partitions_for(topic)
+        loop = asyncio.get_running_loop()
+        end_s = loop.time() + 2
+        rows = (b"%0100d" % 1 for _ in iter(lambda: loop.time() < end_s, False))
+        imported, *_ = await asyncio.gather(
+            producer.send_many(topic, rows),
+            producer.send(topic, b"%01200d" % 2),  # In its turn, it finds the small buffer full.
+            producer.send_many(topic, [b"3"]),
+        )
+    assert numbers_in(shared_broker, topic) == [1] * len(imported) + [2, 3]
+
+
+@pytest.mark.broker_process
+async def test_calls_in_line_share_the_time_limit_of_a_full_buffer(shared_broker, topic):
+    """With a limit for each of them in turn, the last would fail after 100 seconds."""
     async with Producer(**shared_broker.client_options) as producer:
         await producer.partitions_for(topic)
-        producer._max_block_ms = 10
-        with Place(producer._running.lines, topic), pytest.raises(KafkaTimeout):
-            await producer.send(topic, b"1")
+        producer._max_block_ms = 500
+        with patch.object(Accumulator, "has_room", return_value=False):
+            calls = (producer.send_many(topic, [b"1"]) for _ in range(200))
+            errors = await asyncio.wait_for(asyncio.gather(*calls, return_exceptions=True), 50)
         await producer.send(topic, b"2")
+    assert {type(each) for each in errors} == {KafkaTimeout}
     assert numbers_in(shared_broker, topic) == [2]
 
 

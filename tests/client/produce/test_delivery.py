@@ -100,6 +100,15 @@ async def test_each_part_of_a_batch_that_was_split_twice_reports_its_own_records
     assert {part.loop for part in reported} == {batch.loop}
 
 
+def test_a_cancelled_record_of_a_part_hides_only_its_own_error():
+    first, second = batch_of(5).split([2, 3])
+    second.cancel(0)
+    for part in first, second:
+        part.fail(KafkaError("refused"))
+        part.is_logged = True
+    assert (first.unseen_count, second.unseen_count) == (2, 2)
+
+
 def deliveries(count: int = 3) -> tuple[BatchDelivery, list[Delivery]]:
     """Return a pending batch, and the deliveries of its records."""
     batch = batch_of(count)
@@ -180,6 +189,16 @@ async def test_shield_protects_a_delivery():
     batch.succeed(50, -1)
     assert (await first).offset == 50
     assert not first.cancel(), "it is done"
+
+
+async def test_an_error_after_a_shielded_wait_has_ended_stays_unseen(caplog):
+    batch, (first, _, _) = deliveries()
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(asyncio.shield(first), 0.001)
+    batch.fail(KafkaError("refused"))
+    await asyncio.sleep(0)
+    assert (batch.unseen_count, caplog.messages) == (3, [])
+    batch.is_logged = True
 
 
 async def test_callbacks_run_once_unless_removed():

@@ -3,8 +3,10 @@
 from random import Random
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
-from minikafka.client.produce.partitioner import make_partitioner, murmur2
+from minikafka.client.produce.partitioner import Partitioner, murmur2, murmur2_all
 
 LONG_KEY = b"this is another string with more length to it perhaps"
 
@@ -24,6 +26,14 @@ def test_murmur2_matches_the_java_client(key, expected):
     assert murmur2(key) == expected & 0xFFFFFFFF
 
 
+@given(st.lists(st.integers(0, 70), max_size=30), st.integers(0, 12), st.integers())
+def test_many_keys_have_the_hashes_that_each_has_alone(lengths, count, seed):
+    random = Random(seed)
+    keys = [random.randbytes(each) for each in lengths * count]
+    keys += [byte * each for each in lengths for byte in (b"\0", b"\xff")]
+    assert murmur2_all(iter(keys)) == {key: murmur2(key) for key in keys}
+
+
 @pytest.mark.parametrize(
     ("name", "key", "expected"),
     [  # librdkafka's test 0048, positive 32-bit numbers
@@ -38,18 +48,18 @@ def test_murmur2_matches_the_java_client(key, expected):
 )
 @pytest.mark.parametrize("count", [1, 7, 17])
 def test_keys_get_the_same_partition_as_in_librdkafka(name, key, expected, count):
-    partitioner = make_partitioner(name, Random(1))
+    partitioner = Partitioner(name, Random(1))
     assert partitioner.partition("t", key, count, range(count)) == expected % count
 
 
 @pytest.mark.parametrize("key", [None, b""])
 def test_consistent_random_distributes_records_without_a_key(key):
-    partitioner = make_partitioner("consistent_random", Random(1))
+    partitioner = Partitioner("consistent_random", Random(1))
     assert {partitioner.partition("t", key, 4, (0, 1, 3)) for _ in range(100)} == {0, 1, 3}
 
 
 def test_records_without_a_key_stick_until_a_batch_is_full():
-    partitioner = make_partitioner("murmur2", Random(1))
+    partitioner = Partitioner("murmur2", Random(1))
     available = tuple(range(50))
     chosen = {partitioner.partition("t", None, 50, available) for _ in range(100)}
     assert len(chosen) == 1
@@ -60,25 +70,25 @@ def test_records_without_a_key_stick_until_a_batch_is_full():
 
 
 def test_the_sticky_partition_changes_when_it_has_no_leader():
-    partitioner = make_partitioner("murmur2", Random(1))
+    partitioner = Partitioner("murmur2", Random(1))
     before = partitioner.partition("t", None, 2, (0, 1))
     after = partitioner.partition("t", None, 2, (1 - before,))
     assert after == 1 - before
 
 
 def test_round_robin_ignores_the_key():
-    partitioner = make_partitioner("round_robin", Random(1))
+    partitioner = Partitioner("round_robin", Random(1))
     chosen = [partitioner.partition("t", b"k", 4, (0, 2, 3)) for _ in range(6)]
     assert chosen == [0, 2, 3, 0, 2, 3]
 
 
 def test_without_any_leader_every_partition_is_a_candidate():
     for name in ("murmur2", "consistent_random", "round_robin"):
-        assert 0 <= make_partitioner(name, Random(1)).partition("t", None, 3, ()) < 3
+        assert 0 <= Partitioner(name, Random(1)).partition("t", None, 3, ()) < 3
 
 
 def test_a_user_function_chooses_the_partition():
-    partitioner = make_partitioner(lambda key, all_partitions, available: 2, Random(1))
+    partitioner = Partitioner(lambda key, all_partitions, available: 2, Random(1))
     assert partitioner.partition("t", b"k", 3, (0,)) == 2
     with pytest.raises(ValueError, match=r" 2 .*topic t.* 0 to 1"):
         partitioner.partition("t", b"k", 2, (0,))
@@ -86,4 +96,4 @@ def test_a_user_function_chooses_the_partition():
 
 def test_an_unknown_name_is_refused():
     with pytest.raises(ValueError, match="murmur3"):
-        make_partitioner("murmur3", Random(1))
+        Partitioner("murmur3", Random(1))

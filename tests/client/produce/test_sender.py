@@ -20,7 +20,7 @@ from minikafka.protocol.errors import (
 )
 from minikafka.protocol.records import iterate, read_header
 
-from ...support.waiting import DEADLINE_S, until
+from ...support.waiting import DEADLINE_MS, DEADLINE_S, until
 from ...transport.scripted_broker import (
     HANG_UP,
     INIT_PRODUCER_ID,
@@ -91,6 +91,20 @@ async def test_a_request_without_response_is_retried_on_a_new_connection(scripte
     async with producer_of(scripted, request_timeout_ms=100) as producer:
         await producer.send_and_wait("t", b"1")
     assert len(set(batches_of(scripted))) == 1
+
+
+async def test_records_wait_for_a_partition_that_a_broker_lacks_for_a_moment(monkeypatch):
+    monkeypatch.setattr("minikafka.client.produce.sender.UNKNOWN_TOPIC_GRACE_MS", DEADLINE_MS)
+    unknown = [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] * 1_000
+    async with ScriptedBroker({PRODUCE: produce_with(*unknown)}) as broker:
+        cluster = Cluster(broker)
+        cluster.leaders = {0: 1, 1: 1}
+        async with producer_of(broker) as producer:
+            delivery = await producer.send("t", b"1", partition=1)
+            cluster.leaders, count = {0: 1}, len(broker.requests_of(METADATA))
+            await until(lambda: delivery.done() or len(broker.requests_of(METADATA)) > count + 2)
+            cluster.leaders, broker.handlers[PRODUCE] = {0: 1, 1: 1}, produce_with()
+            assert (await delivery).offset == 50
 
 
 async def test_records_follow_a_leader_that_moves():
@@ -316,7 +330,7 @@ async def test_an_error_that_is_never_retrieved_is_logged_and_raised(scripted, c
     scripted.handlers[PRODUCE] = produce_with(*[ErrorCode.INVALID_RECORD] * 2)
     async with producer_of(scripted) as producer:
         await producer.send_many("t", [b"1", b"2"])
-        await producer.flush()
+        await producer.flush(raise_errors=False)
         (line,) = [record.getMessage() for record in caplog.records]
         assert line.startswith("2 records for t-0 were not delivered: t-0: ")
         caplog.clear()
@@ -528,7 +542,7 @@ async def test_zstd_needs_a_newer_broker(scripted):
     options = {"compression_type": "zstd", "acks": 1, "batch_size_bytes": 100}
     async with producer_of(scripted, **options) as producer:
         deliveries = await producer.send_many("t", [b"x" * 90] * 5)
-        await producer.flush(DEADLINE_S)
+        await producer.flush(DEADLINE_S, raise_errors=False)
         for each in deliveries:
             with pytest.raises(UnsupportedCompressionType, match="zstd"):
                 await each
@@ -553,7 +567,8 @@ async def test_the_oldest_batches_are_sent_first(cluster, scripted):
         sent = len(scripted.requests_of(PRODUCE))
         for index in range(2 * count):
             created_ms = now_ms - 100 + index
-            accumulator.append("t", index % count, 0, None, value, (), lambda ms=created_ms: ms)
+            record = "t", index % count, 0, None, value, b"\0", 1025
+            accumulator.append(*record, lambda ms=created_ms: ms)
         await producer.flush()
     requests = scripted.requests_of(PRODUCE)[sent:][:5]
     partitions = [
@@ -568,7 +583,8 @@ async def test_large_batches_of_many_partitions_do_not_exceed_the_brokers_limit(
         await producer.partitions_for("t")
         running = producer._running
         for partition in cluster.leaders:
-            running.append("t", partition, 0, None, bytes(1_000_000), (), running.now_ms)
+            record = "t", partition, 0, None, bytes(1_000_000), b"\0", 1_000_025
+            running.accumulator.append(*record, running.now_ms)
         await producer.flush()
     requests = [request.topic_data[0].partition_data for request in scripted.requests_of(PRODUCE)]
     assert sum(map(len, requests)) == len(cluster.leaders)

@@ -1,4 +1,4 @@
-"""`close` raises the first error of a record that the program has not seen."""
+"""`flush` and `close` raise the first error of a record that the program has not seen."""
 
 import asyncio
 import concurrent.futures
@@ -7,6 +7,7 @@ import gc
 import signal
 import subprocess
 import sys
+import threading
 import uuid
 import weakref
 
@@ -14,12 +15,14 @@ import pytest
 
 import minikafka
 from minikafka import KafkaError, NewTopic, sync
+from minikafka.client.blocking.producer import MIN_TABLE_RECORDS
 from minikafka.client.produce.accumulator import BatchDelivery
 from minikafka.client.produce.delivery import Delivery
 from minikafka.client.produce.unseen_errors import UnseenErrors
 from minikafka.protocol.errors import InvalidRecord, MessageTooLarge
 
 from ...support.waiting import DEADLINE_S
+from ..orders import Driven
 
 pytestmark = pytest.mark.broker_process
 
@@ -80,7 +83,7 @@ def test_an_error_that_was_seen_in_a_split_batch_hides_no_other():
 async def test_the_end_of_async_with_raises_the_first_error(options, topic):
     producer = await minikafka.Producer(**options).start()
     await producer.send_many(topic, [b"1", b"2", b"3"])
-    await producer.flush()
+    await producer.flush(raise_errors=False)
     await producer.send(topic, bytes(1000), b"key")
     with pytest.raises(InvalidRecord) as raised:
         async with producer:
@@ -97,11 +100,148 @@ def test_the_end_of_with_raises_the_first_error(options, topic):
     kept = producer.send(topic, bytes(1000), b"key")  # Their batch is split.
     concurrent.futures.wait([kept])
     producer.send(topic, b"refused")
-    producer.flush()
+    producer.flush(raise_errors=False)
     with pytest.raises(MessageTooLarge) as raised, producer:
         pass
     assert count_in(raised.value) == 2
     producer.close()
+
+
+@pytest.fixture(params=["blocking", "asyncio"])
+def producer(request, options):
+    with asyncio.Runner() as runner:
+        is_blocking = request.param == "blocking"
+        created = (sync if is_blocking else minikafka).Producer(**options)
+        with created if is_blocking else Driven(runner, created) as started:
+            yield started
+
+
+def test_flush_raises_each_error_once(producer, topic):
+    for count in (3, 1):
+        producer.send_many(topic, [b"refused"] * count)
+        with pytest.raises(InvalidRecord) as raised:
+            producer.flush()
+        assert count_in(raised.value) == count
+        producer.send(topic, b"accepted", b"key")
+        producer.flush()
+
+
+def test_flush_raises_while_the_program_handles_an_exception(producer, topic):
+    try:
+        raise LookupError
+    except LookupError:
+        producer.send(topic, b"a dead letter")
+        with pytest.raises(InvalidRecord):
+            producer.flush()
+
+
+def test_a_program_can_flush_and_then_check_its_results(producer, topic):
+    [result] = producer.send_many(topic, [b"refused"])
+    producer.flush(raise_errors=False)
+    assert result.done()
+    assert isinstance(result.exception(), InvalidRecord)
+    producer.flush()
+
+
+def test_flush_leaves_an_error_to_the_callback_of_its_record(producer, topic):
+    errors = []
+    [result] = producer.send_many(topic, [b"refused"])
+    result.add_done_callback(lambda done: errors.append(done.exception()))
+    producer.flush()
+    assert [type(each) for each in errors] == [InvalidRecord]
+
+
+@pytest.mark.parametrize("method", ["send", "send_many"])
+async def test_the_flush_of_another_task_hides_no_error_from_the_sender(options, topic, method):
+    async def forward():
+        await producer.send(topic, b"accepted", b"key")
+        await producer.flush()
+
+    async with minikafka.Producer(**options) as producer:
+        await forward()
+        await getattr(producer, method)(topic, b"refused" if method == "send" else [b"refused"])
+        with pytest.raises(InvalidRecord):
+            await asyncio.create_task(producer.flush())
+        await asyncio.create_task(forward())
+        with pytest.raises(InvalidRecord):
+            await producer.flush()
+        await forward()
+
+
+async def test_all_flushes_that_wait_for_a_record_raise_its_error(options, topic):
+    async with minikafka.Producer(**options, linger_ms=80_000) as producer:
+        await asyncio.create_task(producer.send(topic, b"refused"))
+        errors = await asyncio.gather(producer.flush(), producer.flush(), return_exceptions=True)
+    assert [type(each) for each in errors] == [InvalidRecord] * 2
+
+
+@pytest.mark.parametrize("count", [1, MIN_TABLE_RECORDS])
+def test_the_flush_of_another_thread_hides_no_error_from_the_sender(options, topic, count):
+    def forward():
+        producer.send(topic, b"accepted", b"key")
+        producer.flush()
+
+    with sync.Producer(**options) as producer, concurrent.futures.ThreadPoolExecutor(1) as other:
+        forward()
+        producer.send_many(topic, [b"refused"] * count)
+        with pytest.raises(InvalidRecord):
+            other.submit(producer.flush).result()
+        other.submit(forward).result()
+        with pytest.raises(InvalidRecord):
+            producer.flush()
+        forward()
+
+
+@pytest.fixture
+def other_topic(options, topic):
+    with sync.AdminClient(**options) as admin:
+        admin.create_topics([NewTopic(f"{topic}-other", 1, 1)])
+    return f"{topic}-other"
+
+
+async def test_tasks_that_send_and_flush_get_only_their_own_errors(options, topic, other_topic):
+    async def forward(name):
+        await producer.send(name, b"without a key")
+        await producer.flush()
+
+    async with minikafka.Producer(**options) as producer:
+        for name in (topic, other_topic):
+            await producer.send_and_wait(name, b"accepted", b"key")
+        calls = map(forward, [other_topic, topic, other_topic, topic])
+        errors = await asyncio.gather(*calls, return_exceptions=True)
+        assert [type(each) for each in errors] == [type(None), InvalidRecord] * 2
+        await forward(other_topic)
+
+
+def test_a_thread_gets_no_error_that_its_sender_has_got(options, topic):
+    def forward(key):
+        producer.send(topic, b"value", key)
+        producer.flush()
+
+    with sync.Producer(**options) as producer, concurrent.futures.ThreadPoolExecutor(1) as other:
+        producer.send_and_wait(topic, b"accepted", b"key")
+        with pytest.raises(InvalidRecord):
+            other.submit(forward, None).result()
+        forward(b"key")
+
+
+def test_an_error_outlasts_the_interrupted_flush_of_its_sender():
+    unseen, sender = UnseenErrors(), threading.current_thread()
+    with unseen.flushing(sender):
+        failed_batch(unseen, "refused").note_sender(sender)
+        unseen.raise_first()
+    with pytest.raises(KafkaError, match="refused") as raised:
+        unseen.raise_first()
+    assert count_in(raised.value) == 2
+
+
+def test_in_a_transaction_the_commit_raises_the_error_and_flush_does_not(options, topic):
+    with sync.Producer(**options, transactional_id=topic) as producer:
+        producer.begin_transaction()
+        producer.send(topic, b"refused")
+        producer.flush()
+        with pytest.raises(InvalidRecord):
+            producer.commit_transaction()
 
 
 @pytest.mark.parametrize("is_late", [False, True])
@@ -110,7 +250,7 @@ async def test_an_error_of_a_delivery_that_was_seen_is_not_raised(options, topic
     async with minikafka.Producer(**options) as producer:
         delivery = await producer.send(topic, b"refused")
         if is_late:
-            await producer.flush()
+            await producer.flush(raise_errors=False)
         if way == "await":
             with pytest.raises(InvalidRecord):
                 await delivery
@@ -126,7 +266,7 @@ async def test_an_error_that_nothing_retrieves_is_raised(options, topic, way, is
     producer = await minikafka.Producer(**options).start()
     pending = {await producer.send(topic, b"refused")}
     if is_late:
-        await producer.flush()
+        await producer.flush(raise_errors=False)
     if way == "wait":
         await asyncio.wait(pending)
     else:
@@ -189,7 +329,7 @@ def test_an_error_of_a_future_that_was_seen_is_not_raised(options, topic, way, i
     with sync.Producer(**options, linger_ms=80_000) as producer:
         future = producer.send(topic, b"refused")
         if is_late:
-            producer.flush()
+            producer.flush(raise_errors=False)
         if way == "callback":
             future.add_done_callback(lambda _: None)
         else:

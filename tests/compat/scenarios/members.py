@@ -27,8 +27,8 @@ COORDINATOR_MOVES = (
     ErrorCode.COORDINATOR_NOT_AVAILABLE,
     ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
 )
-Config = dict[str, Any]
-Subscription = list[str] | str
+type Config = dict[str, Any]
+type Subscription = list[str] | str
 """Topics, or a regular expression."""
 
 

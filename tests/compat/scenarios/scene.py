@@ -3,7 +3,7 @@
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import ExitStack, contextmanager
 from itertools import combinations
-from typing import Any, TypeVar
+from typing import Any
 from uuid import uuid4
 
 from minikafka import ConfigChange, ConfigResource, NewTopic, sync
@@ -23,8 +23,6 @@ GROUP_CONFIGS = {
     "share_record_lock_duration_ms": 600_000,
 }
 """Groups settle quickly, and no lock expires unless a scenario asks for it."""
-
-Member = TypeVar("Member", Consumer, ShareConsumer)
 
 
 def our_cluster(node_count: int) -> Cluster:
@@ -126,7 +124,7 @@ class Scene(ExitStack):
     def _member_config(self, config: Config) -> Config:
         return self.config(group_id=self.name, fetch_max_wait_ms=HEARTBEAT_MS, **config)
 
-    def _until_the_end(self, member: Member) -> Member:
+    def _until_the_end[Member: (Consumer, ShareConsumer)](self, member: Member) -> Member:
         self.callback(member.close)
         return member
 

@@ -72,7 +72,7 @@ def test_a_hang_or_an_error_gets_its_line(chapter: int, line: str, file: Path, m
 @pytest.mark.slow
 def test_a_broker_that_hangs_gets_its_line(file: Path, reports: socket.socket):
     with programs.ReaderBroker(file, file.parent) as broker, reports.accept()[0]:
-        assert "line 2" in broker.stop_and_find_line()
+        assert "line 2" in broker.stop_and_explain("")
 
 
 @pytest.mark.slow

@@ -7,7 +7,16 @@ from uuid import UUID, uuid4
 
 from pydantic import BaseModel
 
-from minikafka import Consumer, ConsumerRecord, Producer, ShareConsumer, ShareRecord, Worker, sync
+from minikafka import (
+    Consumer,
+    ConsumerRecord,
+    Producer,
+    ProducerRecord,
+    ShareConsumer,
+    ShareRecord,
+    Worker,
+    sync,
+)
 from minikafka.errors import DeserializationError
 from minikafka.serializers import (
     json_deserializer_for,
@@ -126,3 +135,22 @@ async def workers() -> None:
 
 def skip(consumer: sync.Consumer[str, Order], error: DeserializationError) -> None:
     consumer.seek(*error.seek_to)
+
+
+def wider_results(record: ShareRecord[str, bool], consumer: sync.Consumer[str, bool]) -> None:
+    _record: ConsumerRecord[object, int] = record
+    _share: ShareRecord[object, int] = record
+    _consumer: sync.Consumer[object, int] = consumer
+    _narrow: ConsumerRecord[str, Order] = record  # wrong
+
+
+def narrower_arguments(producer: Producer[object, int], other: sync.Producer[object, int]) -> None:
+    _asyncio: Producer[str, bool] = producer
+    _blocking: sync.Producer[str, bool] = other
+    _wide_asyncio: Producer[str, object] = producer  # wrong
+    _wide_blocking: sync.Producer[str, object] = other  # wrong
+
+
+def wider_worker(worker: Worker[str, bool], result: ProducerRecord[str, bool]) -> None:
+    _worker: Worker[object, int] = worker
+    _result: ProducerRecord[object, int] = result

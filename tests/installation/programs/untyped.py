@@ -1,6 +1,7 @@
 """A program that names no types of keys and values; see test_types.py."""
 
 import json
+from collections.abc import MutableSequence
 from concurrent.futures import Future
 from datetime import timedelta
 from typing import assert_type
@@ -26,7 +27,7 @@ from minikafka.tasks import Job, Queue
 with sync.Producer(linger_ms=5, value_serializer=json_serializer) as producer:
     assert_type(producer, sync.Producer)
     assert_type(producer.send("t", b"v", key=b"k"), Future[RecordMetadata])
-    assert_type(producer.send_many("t", [b"v"]), list[Future[RecordMetadata]])
+    assert_type(producer.send_many("t", [b"v"]), MutableSequence[Future[RecordMetadata]])
     assert_type(producer.send_and_wait("t", b"v", timestamp_ms=5), RecordMetadata)
     assert_type(producer.flush(timeout=1.0), None)
     with producer.transaction():

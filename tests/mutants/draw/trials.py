@@ -36,7 +36,7 @@ class Result(NamedTuple):
     affected_by: Sequence[int] = ()
 
 
-IsOverdue = Callable[[Result], bool]
+type IsOverdue = Callable[[Result], bool]
 """Tells from the times that a running test has used whether it hangs."""
 
 

@@ -14,7 +14,7 @@ from minikafka import (
     TopicPartition,
 )
 from minikafka.client.reading import ScanProgress, read_range
-from minikafka.client.work.clock import REAL_CLOCK
+from minikafka.hosting.clock import REAL_CLOCK
 from minikafka.tasks.admin import admin as queues
 from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.tasks.admin.state import NEW_LETTER_MS
@@ -47,13 +47,23 @@ async def test_a_task_queue_is_known_before_its_first_worker(servers, admin):
 
 
 async def test_a_transaction_marker_is_no_job(shop):
-    producer = Producer(bootstrap_servers=shop.servers, transactional_id=shop.name)
-    async with producer, producer.transaction():
-        await producer.send(shop.name, b"done", partition=0)
-    await shop.commit(0)
-    await shop.state(waiting=2)
-    await shop.commit(1)
+    async with Producer(bootstrap_servers=shop.servers, transactional_id=shop.name) as producer:
+        for _ in range(3):
+            async with producer.transaction():
+                await producer.send(shop.name, b"tick", partition=0)
+    await shop.commit(5)
     assert not (await shop.state(waiting=0)).needs_worker
+    await shop.commit(0)
+    await shop.state(waiting=3, upper_bounds=())
+    assert await shop.purge("waiting") == ({"waiting": 3}, False, [])
+
+
+async def test_a_count_stops_reading_large_records_and_says_so(shop, monkeypatch):
+    monkeypatch.setattr(queues, "MAX_READ_BYTES", 1000)
+    await shop.send(*[b"x" * 100] * 300)
+    await shop.commit(0)
+    state = await shop.state()
+    assert (state.waiting, state.upper_bounds, len(state.oldest_jobs)) == (300, ("waiting",), 1)
 
 
 @pytest.mark.parametrize("share", [False, True])
@@ -128,7 +138,7 @@ async def test_a_purged_reminder_does_not_run_although_a_worker_holds_it(shop, m
         await shop.purge("delayed")
         await shop.state(delayed=0)
         await shop.send(b"kept", delay_s=DAY_S)
-        monkeypatch.setattr(type(REAL_CLOCK), "ahead_s", 2 * DAY_S)
+        monkeypatch.setattr(REAL_CLOCK, "ahead_s", 2 * DAY_S)
         await running
     assert seen == [b"moved", b"kept"]
 
@@ -143,7 +153,7 @@ async def test_a_purge_names_the_other_groups_of_the_topic(shop):
         [f"audit-{shop.name}"],
     )
     assert [(each.topic, each.offsets) for each in plan.deletions] == [(shop.name, {0: range(2)})]
-    assert await shop.carry_out(plan) == ({"waiting": 1}, False)
+    assert await shop.carry_out(plan) == ({"waiting": 1}, False, [])
     assert (await shop.state(waiting=0)).oldest_age_ms is None
     first = TopicPartition(shop.name, 0)
     assert (await shop.admin.list_offsets({first: -2}))[first].offset == 2
@@ -156,7 +166,7 @@ async def test_a_purge_spares_later_jobs(shop):
     plan = await shop.admin.plan_purge(await shop.state(), ["waiting", "delayed"])
     await shop.send(b"later")
     await shop.send(b"later", delay_s=DAY_S)
-    assert await shop.carry_out(plan) == ({"waiting": 1, "delayed": 1}, False)
+    assert await shop.carry_out(plan) == ({"waiting": 1, "delayed": 1}, False, [])
     state = await shop.state()
     assert [each.arguments for each in state.oldest_jobs + state.delayed_jobs] == ["later"] * 2
 
@@ -167,7 +177,7 @@ async def test_a_purge_does_not_count_the_delayed_jobs_that_have_moved_since_its
     plan = await shop.admin.plan_purge(await shop.state(), ["delayed"])
     [(topic, _, [step])] = plan.deletions
     await shop.admin.alter_group_offsets(topic, {(topic, step): 1})
-    assert await shop.carry_out(plan) == ({"delayed": 2}, False)
+    assert await shop.carry_out(plan) == ({"delayed": 2}, False, [])
 
 
 @pytest.mark.parametrize("share", [False, True])
@@ -186,7 +196,7 @@ async def test_a_purge_does_not_count_the_jobs_that_have_run_since_its_plan(shop
         await shop.state(waiting=2)
         await shop.send(b"long")
         await shop.state(waiting=3)
-        assert await shop.carry_out(plan) == ({"waiting": 2}, True)
+        assert await shop.carry_out(plan) == ({"waiting": 2}, True, ["waiting"])
         end.set()
         await running
 
@@ -202,7 +212,7 @@ async def test_a_purge_counts_neither_resent_nor_later_dead_letters(shop):
     plan = await shop.admin.plan_purge(await shop.state(dead=3), ["dead"])
     await fail(b"later")
     await DeadLetterTopic(dead, bootstrap_servers=shop.servers).resend(offset=0)
-    assert await shop.carry_out(plan) == ({"dead": 2}, False)
+    assert await shop.carry_out(plan) == ({"dead": 2}, False, [])
     assert (await shop.state()).dead == 1
 
 

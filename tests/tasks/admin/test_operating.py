@@ -1,14 +1,17 @@
 """Pauses, cancellations and single retries. tests/kafka runs these tests with Apache Kafka too."""
 
+import asyncio
 from datetime import timedelta
 from random import Random
 from unittest import mock
 
 import pytest
 
+from minikafka import Tasks
 from minikafka.protocol.errors import ErrorCode, KafkaError
-from minikafka.tasks import Pause, Queue, Reject, Retry, current_job
+from minikafka.tasks import Pause, Queue, QueueWorker, Reject, Retry, current_job
 from minikafka.tasks.admin import operating
+from minikafka.tasks.admin.admin import OBEY_MS
 from minikafka.tasks.admin.letters import Resent
 from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.tasks.formats import instructions
@@ -73,6 +76,49 @@ async def test_a_pause_holds_jobs_and_a_cancelled_one_never_runs(mail, admin):
     assert await mail.jobs() == {"ann": "cancelled", "bob": "done", "eve": "cancelled"}
     with pytest.raises(ValueError, match=bob.id):
         await operating.cancel(admin, state, bob.id, now_ms())
+
+
+@pytest.mark.parametrize("share", [False, True])
+async def test_finished_and_cancelled_jobs_behind_a_long_one_do_not_wait(mail, admin, share):
+    name, release = mail.queue.name, asyncio.Event()
+    queue = Queue(name, bootstrap_servers=mail.servers, share=share)
+
+    @queue.task(name="run")
+    async def run(kind: str) -> None:
+        if kind == "long":
+            await release.wait()
+
+    long, *quick = jobs = [run.job(kind) for kind in ("long", *["quick"] * 9)]
+    await mail.send(*(each.envelope for each in jobs))
+    async with QueueWorker(queue, concurrency=Tasks(3), commit_interval_ms=20) as worker:
+        running = asyncio.create_task(worker.run())
+        await operating.pause(admin, await mail.state(waiting=1, workers=1), now_ms(), None)
+        await until(lambda: "operator" in worker.pause_causes)
+        later = [run.job("later") for _ in range(4)]
+        await mail.send(*(each.envelope for each in later))
+        for job in later[1:]:
+            await operating.cancel(admin, await mail.state(), job.id, now_ms())
+        state = await mail.state(waiting=2, upper_bounds=())
+        assert await mail.jobs("waiting") == {"long": "waiting", "later": "waiting"}
+        with pytest.raises(ValueError, match="may have finished"):
+            await operating.cancel(admin, state, quick[0].id, now_ms())
+        assert (await operating.cancel(admin, state, long.id, now_ms())).state == "waiting"
+        plan = await admin.plan_purge(state, ["waiting"])
+        purged = await admin.purge(state, plan.deletions, now_ms() + OBEY_MS)
+        assert purged == ({"waiting": 1}, not share, [] if share else ["waiting"])
+        release.set()
+    await running
+
+
+async def test_a_purge_just_after_a_pause_says_that_jobs_may_be_fetched(mail, admin):
+    async with working(mail.queue) as worker:
+        await operating.pause(admin, await mail.state(workers=1), now_ms(), None)
+        await until(lambda: "operator" in worker.pause_causes)
+        await mail.task.aenqueue("ann")
+        state = await mail.state(waiting=1, group_type="share")
+        plan = await admin.plan_purge(state, ["waiting"])
+        purged = await admin.purge(state, plan.deletions, state.paused_since_ms + OBEY_MS - 1)
+    assert purged == ({"waiting": 1}, True, ["waiting"])
 
 
 async def test_only_the_named_retry_or_dead_job_runs(mail, admin):
@@ -140,6 +186,7 @@ async def test_a_cancelled_dead_job_is_never_resent_and_no_longer_counts(mail, a
     assert (await mail.state()).dead == 1
     assert await mail.jobs("dead") == {"bob": "dead"}
     assert await mail.jobs("cancelled") == {"ann": "cancelled"}
+    assert await mail.jobs("waiting", "cancelled") == {"ann": "cancelled"}
     with pytest.raises(ValueError, match=ann.id):
         await operating.retry(admin, state, ann.id)
     letters = await admin.letters_of(mail.queue.names.dead_letter_topic)
@@ -219,9 +266,11 @@ async def test_cancelled_jobs_do_not_count_behind_thousands_of_others(mail, monk
     await mail.queue.acancel(jobs[-1].id)
     assert (await mail.queue.alength()).waiting == 5100
     assert not (await mail.state()).may_count_cancelled
-    monkeypatch.setattr("minikafka.tasks.admin.admin.MAX_CANCEL_OFFSETS", 100)
+    monkeypatch.setattr("minikafka.tasks.admin.counting.MAX_JOBS_IF_CANCELLED", 100)
     state = await mail.state()
     assert (state.waiting, state.may_count_cancelled) == (5101, True)
+    length = await mail.queue.alength()
+    assert (length, length.is_exact) == ((5101, 0, 0, 0), False)
 
 
 async def test_a_resent_letter_of_a_cancelled_job_is_subtracted_once(mail, admin, monkeypatch):
@@ -235,3 +284,4 @@ async def test_a_resent_letter_of_a_cancelled_job_is_subtracted_once(mail, admin
         await mail.queue.acancel(job.id)
     state = await mail.state()
     assert (state.dead, state.new_dead, state.waiting) == (1, 1, 0)
+    assert state.upper_bounds == ("dead",)

@@ -6,6 +6,7 @@ import pytest
 
 from minikafka.tasks import Postpone, Queue, Reject, Retry, current_attempt
 from minikafka.tasks.admin import admin as admin_module
+from minikafka.tasks.admin import counting
 from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.tasks.formats.attempts import ATTEMPT_HEADER
 from minikafka.tasks.formats.names import TASK_PREFIX
@@ -69,10 +70,11 @@ async def test_a_retry_that_moves_just_before_the_request_gets_another(servers, 
     assert requests == [[b"0", b"1"], [b"1", b"1"]]
 
 
-@pytest.mark.parametrize("limit", [admin_module.MAX_RETRY_OFFSETS, 10])
+@pytest.mark.parametrize("limit", [counting.NEWEST_OFFSETS, 10])
 async def test_a_retry_behind_many_planned_jobs_is_counted(servers, admin, monkeypatch, limit):
     shop = Shop(servers, admin, TASK_PREFIX)
-    monkeypatch.setattr(admin_module, "MAX_RETRY_OFFSETS", limit)
+    monkeypatch.setattr(counting, "NEWEST_OFFSETS", limit)
+    monkeypatch.setattr(counting, "MAX_JOBS", limit)
     await shop.send(*[envelope("planned")] * 1100, delay_s=WAIT_S)
     await shop.send(envelope("fails"), delay_s=WAIT_S, headers=RETRY)
     state = await shop.state(delayed=1101)

@@ -10,13 +10,14 @@ from hypothesis import strategies as st
 
 from minikafka import ConsumerRecord
 from minikafka.client.delay.steps import delay_topic_of
-from minikafka.client.work.dead_letters.letter import Failure, copies_of
 from minikafka.protocol.envelope import call_in
 from minikafka.tasks import Job, Queue
+from minikafka.tasks.admin.job_states import JobStates
 from minikafka.tasks.admin.search import JobQuery, Search
 from minikafka.tasks.formats import attempts
 from minikafka.tasks.formats.receipts import receipt_line
 from minikafka.tasks.job import repeated
+from minikafka.worker.dead_letters.letter import Failure, copies_of
 
 MAIL = "minikafka-queue.mail"
 DELAY = delay_topic_of(MAIL)
@@ -101,14 +102,16 @@ def test_a_job_is_dead_until_any_of_its_letters_is_resent(resent, count):
     [letter] = copies_of("dlq", record(), Failure("OSError", 3))
     search = Search(JobQuery(text="oserror"), 10)
     letters = [record(topic="dlq", offset=n, headers=letter.headers) for n in range(2)]
-    search.add_letters([*letters, record(b"OSError", "dlq")], [MAIL], resent)
+    search.states = JobStates(resent={"dlq": resent})
+    search.add_letters([*letters, record(b"OSError", "dlq")], [MAIL])
     assert [(job.state, job.attempt) for job in search.result()[0]] == [("dead", 3)] * count
 
 
 def test_a_dead_job_has_the_place_of_its_letter_and_no_duration():
     [letter] = copies_of("dlq", record(), Failure("OSError", 3))
     search = Search(JobQuery(), 10)
-    search.add_letters([record(JOB.envelope, "dlq", 2, 7, letter.headers)], [MAIL], ())
+    search.states = JobStates(resent={"dlq": ()})
+    search.add_letters([record(JOB.envelope, "dlq", 2, 7, letter.headers)], [MAIL])
     [job], _ = search.result()
     assert job == job._replace(topic="dlq", partition=2, offset=7, duration_ms=None)
 

@@ -16,23 +16,6 @@ WORKER = GroupMember("id", None, "worker", "host", ("orders",), ())
 
 
 @pytest.mark.parametrize(
-    ("position", "finished", "expected"),
-    [
-        (None, 0, 10),
-        (Position(14), 0, 6),
-        (Position(14), 4, 2),
-        (Position(14, share_lag=1), 0, 1),
-        (Position(2), 4, 10),  # Retention or a purge has deleted the first ones.
-        (Position(2, share_lag=18), 0, 10),
-        (Position(25), 0, 0),  # The log was truncated.
-    ],
-)
-def test_waiting_jobs_are_kept_and_not_finished(position, finished, expected):
-    offsets = queues.unfinished(range(10, 20), position)
-    assert queues.waiting_part(offsets, position, finished, None).size == expected
-
-
-@pytest.mark.parametrize(
     ("value", "task", "arguments"),
     [
         (

@@ -10,13 +10,13 @@ from traceback import format_tb
 
 import pytest
 
-from minikafka.client.work.handler import decision_of
-from minikafka.client.work.statistics import MAX_FAILURE_KINDS, WorkStatistics, count_failure
 from minikafka.tasks import Job, Pause, Postpone, QueueWorker, Retry, current_attempt
 from minikafka.tasks.formats import attempts
 from minikafka.tasks.job import MAX_ENVELOPE_BYTES
 from minikafka.tasks.service import metrics
 from minikafka.tasks.worker.delayed_retries import DelayedRetries
+from minikafka.worker.handler import decision_of
+from minikafka.worker.statistics import MAX_FAILURE_KINDS, WorkStatistics, count_failure
 
 
 @pytest.mark.parametrize("can_write", [True, False])

@@ -172,7 +172,8 @@ class DjangoApplication(Application):
     def __init__(self, stack: ExitStack, server, url: sa.URL, set_up: str) -> None:
         super().__init__(stack, server, url, set_up)
         self._alias = {"postgresql": "postgres", "sqlite": "default", "mysql": "mysql"}[self.vendor]
-        settings = django_settings(url) | {"OPTIONS": DJANGO_OPTIONS.get(set_up, {})}
+        options = {"transaction_mode": "IMMEDIATE"} if self.vendor == "sqlite" else {}
+        settings = django_settings(url) | {"OPTIONS": options | DJANGO_OPTIONS.get(set_up, {})}
         stack.enter_context(mock.patch.dict(connections.settings[self._alias], settings))
         stack.enter_context(mock.patch.dict(backend._services, clear=True))
         connections[self._alias] = connections.create_connection(self._alias)  # It caches features.

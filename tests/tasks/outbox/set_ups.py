@@ -32,7 +32,6 @@ _OF_SQLALCHEMY = {
     "no_statements": ["pgbouncer+psycopg"],
     "listeners": [PSYCOPG, PSYCOPG2, ASYNCPG, MARIADB, SQLITE],
     "begin_immediate": [SQLITE, AIOSQLITE],
-    "autocommit_false": [SQLITE],
     "serializable": [PSYCOPG, ASYNCPG, MARIADB, MYSQL],
     "repeatable_read": [PSYCOPG2],
     "read_uncommitted": [MARIADB, MYSQL],
@@ -46,7 +45,7 @@ _OF_DJANGO = {
     "server_side_binding": [PSYCOPG],
     "serializable": [PSYCOPG],
     "read_uncommitted": [MARIADB, MYSQL],
-    "immediate": [SQLITE],
+    "wal": [SQLITE],
     "tenant": [PSYCOPG, MARIADB],
 }
 OTHERS = [
@@ -70,6 +69,7 @@ ENGINE_OPTIONS = {
     },
     "no_statements": {"connect_args": {"prepare_threshold": None}},
     "begin_immediate": {"connect_args": {"isolation_level": None}},
+    "deferred": {"connect_args": {"isolation_level": None}},
     "autocommit_false": {"connect_args": {"autocommit": False}},
     "serializable": {"isolation_level": "SERIALIZABLE"},
     "repeatable_read": {"execution_options": {"isolation_level": "REPEATABLE READ"}},
@@ -81,7 +81,9 @@ DJANGO_OPTIONS = {
     "server_side_binding": {"server_side_binding": True},
     "serializable": {"isolation_level": IsolationLevel.SERIALIZABLE},
     "read_uncommitted": {"isolation_level": "read uncommitted"},
-    "immediate": {"transaction_mode": "IMMEDIATE", "init_command": "PRAGMA journal_mode=WAL"},
+    "wal": {"init_command": "PRAGMA journal_mode=WAL"},
+    "deferred": {"transaction_mode": None},
+    "exclusive": {"transaction_mode": "exclusive"},
 }
 
 
@@ -102,3 +104,5 @@ def add_listeners(engine: sa.Engine, set_up: str) -> None:
         )
     if set_up == "begin_immediate":
         sa.event.listen(engine, "begin", lambda each: each.exec_driver_sql("BEGIN IMMEDIATE"))
+    if set_up == "deferred":
+        sa.event.listen(engine, "begin", lambda each: each.exec_driver_sql("BEGIN"))

@@ -19,8 +19,8 @@ from minikafka import ConfigResource, KafkaTimeout, sync
 from minikafka.client.network import network
 from minikafka.client.produce.accumulator import Accumulator
 from minikafka.client.produce.transactional_sender import TransactionalSender
-from minikafka.client.work.real_time import monotonic_s
 from minikafka.django_backend.models import OutboxJob
+from minikafka.hosting.real_time import monotonic_s
 from minikafka.tasks import Queue
 from minikafka.tasks.cluster import Overrides
 from minikafka.tasks.outbox import backlog as backlogs

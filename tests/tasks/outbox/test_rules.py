@@ -193,7 +193,7 @@ def test_under_uwsgi_only_a_worker_with_threads_starts_a_courier(
 ):
     uwsgi = mock.Mock(has_threads=has_threads, worker_id=lambda: worker_id)
     monkeypatch.setitem(sys.modules, "uwsgi", uwsgi)
-    for name in "threading", "atexit", "at_end_of_child", "background_loop":
+    for name in "new_thread", "atexit", "at_end_of_child", "background_loop":
         monkeypatch.setattr(courier, name, mock.Mock())
     courier.Courier(mock.Mock()).start()
-    assert courier.threading.Thread.called is is_started
+    assert courier.new_thread.called is is_started

@@ -1,6 +1,7 @@
 """The outbox beside an application's pools, listeners, tenants and forks."""
 
 import asyncio
+import contextvars
 import gc
 import os
 import sqlite3
@@ -16,6 +17,7 @@ import pytest
 import sqlalchemy as sa
 from alembic.autogenerate import compare_metadata
 from alembic.migration import MigrationContext
+from django.core.exceptions import ImproperlyConfigured
 from django.db import connections
 from django.db.backends.signals import connection_created
 from sqlalchemy.ext.asyncio import create_async_engine
@@ -29,7 +31,7 @@ from minikafka.tasks.sqlalchemy import Outbox
 from ...support.effort import variants
 from ...support.waiting import DEADLINE_S, block_until, until
 from .applications import RollBack, errors, with_cases
-from .set_ups import CASES, MARIADB, MYSQL, OTHERS, PLAIN, PSYCOPG
+from .set_ups import AIOSQLITE, CASES, MARIADB, MYSQL, OTHERS, PLAIN, PSYCOPG, SQLITE
 
 ON_SERVERS = [each for each in CASES if "sqlite" not in each]
 ON_MYSQL = [each for each in CASES if "mysql" in each]
@@ -70,6 +72,37 @@ def test_the_relay_sends_what_is_committed_beside_an_open_transaction(
     assert sent() == [0, 1, 2, 10, 11, 12]
     assert [int(each.value) for each in shared_broker.records(app.topic)] == [0, 1, 2]
     assert (sorted(app.sql("SELECT number FROM orders")), errors(caplog)) == ([0, 1, 2], [])
+
+
+@with_cases(
+    "django-sqlite-deferred",
+    *(f"session-{each}-deferred" for each in (SQLITE, AIOSQLITE)),
+    *(f"session-{each}-autocommit_false" for each in (SQLITE, AIOSQLITE)),
+)
+def test_deferred_transactions_of_sqlite_take_jobs_but_no_events(app, sent):
+    with app.dying_after_commit(), suppress(RollBack), app.transaction():
+        app.order(-1)
+        raise RollBack
+    with app.dying_after_commit(), app.transaction():
+        app.order(1)
+        with pytest.raises((ImproperlyConfigured, ValueError), match="IMMEDIATE"):
+            app.publish(2)
+    app.drain()
+    assert (sent(), app.rows()) == ([1], [])
+
+
+@with_cases("django-sqlite", "django-sqlite-exclusive", f"session-{SQLITE}", f"session-{AIOSQLITE}")
+def test_no_relay_of_events_can_write_between_a_read_and_a_write_in_a_savepoint(app):
+    def lock():
+        with closing(sqlite3.connect(app.url.database, timeout=0)) as other:
+            other.execute("BEGIN IMMEDIATE")
+
+    app.commit_events(1)
+    with app.transaction(), app.savepoint():
+        app.execute("SELECT * FROM orders")
+        with pytest.raises(sqlite3.OperationalError) as refused:
+            lock()
+    assert refused.value.sqlite_errorcode == sqlite3.SQLITE_BUSY
 
 
 @with_cases(*(each for each in ON_SERVERS if each in PLAIN or each.endswith(("plain", "-pool"))))
@@ -147,6 +180,28 @@ def test_a_schema_that_a_listener_gives_to_all_connections_keeps_its_outbox(app,
     assert app.rows() == []
     app.drain()
     assert sent() == [1]
+
+
+@with_cases(f"session-{PSYCOPG}-tenant")
+def test_no_thread_of_the_outbox_inherits_the_tenant_of_a_request(app, monkeypatch):
+    """On a free-threaded build, a thread starts with the context variables of its creator."""
+    schema, init = contextvars.ContextVar("schema", default="public"), threading.Thread.__init__
+    in_other_threads = set()
+
+    def inherit(*args, **kwargs):
+        init(*args, **{"context": contextvars.copy_context()} | kwargs)
+
+    def enter_tenant(connection, *_):
+        connection.execute(f"SET search_path = {schema.get()}")
+        if threading.current_thread() is not threading.main_thread():
+            in_other_threads.add(schema.get())
+
+    monkeypatch.setattr(threading.Thread, "__init__", inherit)
+    sa.event.listen(app.engine, "checkout", enter_tenant)
+    with schema.set("acme"), app.transaction():
+        app.enqueue(1)
+    block_until(lambda: app.rows() == [])
+    assert (app.service.database.schema, in_other_threads) == ("public", {"public"})
 
 
 @with_cases(f"django-{PSYCOPG}-tenant")

@@ -9,13 +9,13 @@ from unittest import mock
 import pytest
 
 from minikafka import AdminClient, ConsumerRecord, KafkaError, NewTopic, Producer, ProducerRecord
-from minikafka.client.work.dead_letters.letter import DeadLetter, Failure, copies_of, parse_letter
-from minikafka.client.work.supervisor import Supervisor
 from minikafka.protocol.errors import ErrorCode
 from minikafka.tasks import Job, Queue
 from minikafka.tasks.formats.hook_log import CHECKPOINT_KEY
 from minikafka.tasks.worker.hook_sender import LOOK_EVERY_S, MARK_WITHIN_S, HookSender
 from minikafka.tasks.worker.topic_writer import TopicWriter
+from minikafka.worker.dead_letters.letter import DeadLetter, Failure, copies_of, parse_letter
+from minikafka.worker.supervisor import Supervisor
 
 from ...queue_sim.environment import simulated_environment
 from ...queue_sim.stage import QUEUE, Setup, Stage

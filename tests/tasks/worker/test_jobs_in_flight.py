@@ -3,7 +3,6 @@
 import pytest
 
 from minikafka.client.record import ShareRecord
-from minikafka.client.work.shares.in_flight import ShareWork
 from minikafka.tasks.worker.jobs_in_flight import (
     DRAIN_S,
     HOLD_S,
@@ -12,6 +11,7 @@ from minikafka.tasks.worker.jobs_in_flight import (
     PATIENCE_S,
     JobsInFlight,
 )
+from minikafka.worker.shares.in_flight import ShareWork
 
 NOW_S = 100.0
 

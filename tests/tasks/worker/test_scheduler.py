@@ -11,12 +11,12 @@ import time_machine
 from minikafka import KafkaError, KafkaTimeout, TopicPartition
 from minikafka.client.copies import CopyProducer
 from minikafka.client.reading import Reader, Scan
-from minikafka.client.work.calls import HandlerCall
 from minikafka.tasks import Job, Queue, QueueWorker, current_job
 from minikafka.tasks.service.metrics import NEXT_TICK, page
 from minikafka.tasks.worker.queue_worker import for_child
 from minikafka.tasks.worker.scheduler import Scheduler
 from minikafka.testing import Queues
+from minikafka.worker.calls import HandlerCall
 
 from ...support.effort import variants
 from ...support.queue_admin import admin as admin

@@ -5,9 +5,9 @@ from unittest import mock
 
 import pytest
 
-from minikafka.client.work import moves
 from minikafka.tasks import QueueWorker
 from minikafka.tasks.worker.job_source import CHECK_LOCKS_S
+from minikafka.worker import moves
 
 
 async def test_a_delayed_job_starts_as_soon_as_its_move_is_committed(monkeypatch):

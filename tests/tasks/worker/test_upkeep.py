@@ -6,7 +6,7 @@ from unittest import mock
 import pytest
 
 from minikafka import ConfigChange, ConfigResource, ErrorCode, KafkaError
-from minikafka.client.work.shares.group import COPY, LIMIT, WINDOW
+from minikafka.client.share.group_setup import COPY, LIMIT, WINDOW
 from minikafka.tasks.progress import GroupKind
 from minikafka.tasks.worker import upkeep
 

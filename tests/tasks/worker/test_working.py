@@ -22,12 +22,12 @@ from minikafka import (
 )
 from minikafka.client.network.network import Network
 from minikafka.client.share import acquired
-from minikafka.client.work.dispatcher import TRIES_OF_A_DEPLOYMENT
-from minikafka.client.work.shares import backlog
 from minikafka.sync import AdminClient, DeadLetterTopic
 from minikafka.tasks import Job, Queue, QueueWorker, Reject, Retry, current_attempt, current_job
 from minikafka.tasks.worker import tries
 from minikafka.testing import Broker, Queues
+from minikafka.worker.dispatcher import TRIES_OF_A_DEPLOYMENT
+from minikafka.worker.shares import backlog
 
 from ...support.queues import configs
 from ...support.waiting import DEADLINE_S, until
@@ -101,6 +101,7 @@ def test_an_unknown_task_waits_for_the_next_deployment(
     assert queues.run(deployed) == (1, 0, 0)
 
 
+@pytest.mark.long
 def test_an_unknown_task_causes_a_warning_when_it_outlasts_a_deployment(
     queue: Queue, queues: Queues, shared_broker: Broker, caplog: pytest.LogCaptureFixture
 ):

@@ -205,6 +205,13 @@ MUTANTS: list[tuple[int, str, str, str, str | AtTheEnd]] = [
     (5, "append_once", "producer is not None and ", "", "is not a retry"),
     (6, "fetch", "any(each.entries", "all(each.entries", AtTheEnd("in one partition")),
     (6, "fetch", "each in found)", "each in found[:1])", AtTheEnd("Look at all")),
+    (
+        6,
+        "fetch",
+        "changed.wait_for(has_news, ",
+        "has_news() or time.sleep(",
+        AtTheEnd("keeps the lock"),
+    ),
     (6, "fetch", "request.max_wait_ms / 1000", "0", "responds before max_wait_ms"),
     (6, "find_offset", "EARLIEST else log.next_offset", "EARLIEST else len(log.index)", "LATEST"),
     (6, "find_offset", "last_time_ms >=", "last_time_ms >", "returns offset 2, not 0"),
@@ -268,6 +275,7 @@ ONE_FOR_EACH_CHAPTER = {each[0]: each for each in MUTANTS}.values()
 BOUNDARY_MUTANTS = [each for each in MUTANTS if each[3] in ("start.magic >= 2", "(log) != offset")]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.usefixtures("only_this_chapter")
 @pytest.mark.parametrize(

@@ -86,6 +86,7 @@ def check_complete_run(broker: Broker, name: str) -> None:
     assert run(broker, name, *arguments).count(text) == count
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", NAMES)
 def test_a_demo_runs_first_and_twice_and_can_be_interrupted(broker: Broker, name: str):
     check_complete_run(broker, name)

@@ -3,12 +3,13 @@
     the labs ──> docs/labs/runs/*.json ──> pictures, and the parts of the pages between
                                            <!-- measured: NAME --> and <!-- end -->
 
-python -m tests.tutorials.labs.recorded              measure, in about six minutes
-python -m tests.tutorials.labs.recorded --minutes 20 repeat lab 2 more often
-python -m tests.tutorials.labs.recorded --stored     write pages and pictures from the stored runs
+python -m tests.tutorials.labs.recorded PYTHON           measure, in about six minutes
+python -m tests.tutorials.labs.recorded PYTHON --runs 5  repeat lab 2 more often
+python -m tests.tutorials.labs.recorded --stored         write the pages from the stored runs
 
-It needs the extra `notebooks`, and an idle machine. The text around the tables quotes no measured
-figures. test_recorded.py checks its conclusions against the stored runs.
+PYTHON is a free-threaded build that has minikafka. The program needs the extra `labs`, and an idle
+machine. The text around the tables quotes no measured figures. test_recorded.py checks its
+conclusions against the stored runs.
 """
 
 import argparse
@@ -20,7 +21,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
@@ -51,8 +51,8 @@ TRIALS: Final = {
     "outputs": outputs(10),
 }
 """One run of lab 2. Slow kinds of work get shorter loads."""
-PICTURES_S: Final = 15
-"""Time that is kept for the pictures."""
+FREE_THREADED: Final = ("workers", "--work", "computing", "--scale", "0.01", "--no-sweep")
+"""The lab that a free-threaded build repeats."""
 
 KOREAN: Final = {
     "requests": "요청",
@@ -90,7 +90,7 @@ KOREAN: Final = {
     "runs of lab 2": "실습 2의 실행 횟수",
 }
 
-Rows = list[list[str]]
+type Rows = list[list[str]]
 
 
 def stored(name: str) -> Any:
@@ -156,6 +156,19 @@ def output_rows() -> Rows:
     return rows
 
 
+def build_rows() -> Rows:
+    """Return the mean latencies of computing, with a row for each build of Python."""
+    titles, *rows = latency_rows("workers", "heavy")
+    (locked,) = (row for row in rows if row[0] == "computing")
+    _, free = latency_rows("free-threaded", "heavy")
+    machine = stored("machine")
+    return [
+        ["Python", *titles[1:]],
+        [machine["python"], *locked[1:]],
+        [machine["free_threaded_python"], *free[1:]],
+    ]
+
+
 def pool_rows() -> Rows:
     """Return the records per second, with a row for each size of the pool."""
     results = recorded("workers-sweep")
@@ -172,6 +185,7 @@ TABLES: Final = {
     "the requests": request_rows,
     "the heavy load": lambda: latency_rows("workers", "heavy"),
     "the light load": lambda: latency_rows("workers", "light"),
+    "the builds": build_rows,
     "the outputs": output_rows,
     "the pools": pool_rows,
 }
@@ -196,9 +210,10 @@ def store(name: str, content: Any) -> None:
     (RUNS / f"{name}.json").write_text(json.dumps(content, indent=1) + "\n")
 
 
-def python(*arguments: str) -> None:
-    """Run a module; raises CalledProcessError."""
-    subprocess.run([sys.executable, "-m", *arguments], cwd=ROOT, check=True)
+def run_lab(python: str, results: Path, *arguments: str) -> None:
+    """Run `minikafka lab`; raises CalledProcessError."""
+    command = [python, "-m", "minikafka.cli.main", "lab", *arguments, "--results", str(results)]
+    subprocess.run(command, cwd=ROOT, check=True)
 
 
 async def measure_trials(trials: Sequence[Trial]) -> list[dict[str, Any]]:
@@ -208,21 +223,24 @@ async def measure_trials(trials: Sequence[Trial]) -> list[dict[str, Any]]:
         return [asdict(cell) async for cell in cells]
 
 
-def measure(scratch: Path, deadline: float) -> None:
-    """Run labs 1 and 3, then lab 2 as often as the monotonic `deadline` allows, at least once."""
+def measure(scratch: Path, free_threaded: str, runs: int) -> None:
+    """Run labs 1 and 3 once, and lab 2 `runs` times."""
     machine = describe_machine()
     for name, options in COMMANDS.items():
-        python("minikafka.cli.main", "lab", name, *options, "--results", str(scratch))
+        run_lab(sys.executable, scratch, name, *options)
     cells: dict[str, list[dict[str, Any]]] = {name: [] for name in TRIALS}
-    took_s = 0.0
-    while not took_s or time.monotonic() + took_s < deadline:
-        began = time.monotonic()
+    for _ in range(runs):
         for name, trials in TRIALS.items():
             cells[name] += asyncio.run(measure_trials(trials))
-        took_s = time.monotonic() - began
-        print(f"One run of lab 2 took {took_s:.0f} s.", flush=True)
-    runs = json.loads((scratch / "load-levelling.json").read_text())
-    for name, content in (cells | {"machine": machine, "load-levelling": runs}).items():
+    run_lab(free_threaded, scratch, *FREE_THREADED, "--no-pictures", "--repeat", str(runs))
+    free, levelling = (
+        json.loads((scratch / f"{name}.json").read_text()) for name in ("workers", "load-levelling")
+    )
+    machine["free_threaded_python"], cells["free-threaded"] = (
+        free["machine"]["python"],
+        free["cells"],
+    )
+    for name, content in (cells | {"machine": machine, "load-levelling": levelling}).items():
         store(name, content)
 
 
@@ -243,13 +261,15 @@ def publish(scratch: Path) -> None:
 def main() -> None:
     """Measure and publish."""
     parser = argparse.ArgumentParser(description="measure the labs, and rewrite docs/labs")
-    parser.add_argument("--minutes", type=float, default=6, help="the time to use; default: 6")
-    parser.add_argument("--stored", action="store_true", help="use the stored runs")
+    source = parser.add_mutually_exclusive_group(required=True)
+    source.add_argument("python", nargs="?", help="a free-threaded Python that has minikafka")
+    source.add_argument("--stored", action="store_true", help="use the stored runs")
+    parser.add_argument("--runs", type=int, default=2, help="the runs of lab 2; default: 2")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # Each worker would compile all its modules.
     with tempfile.TemporaryDirectory() as scratch:
         if not options.stored:
-            measure(Path(scratch), time.monotonic() + options.minutes * 60 - PICTURES_S)
+            measure(Path(scratch), options.python, options.runs)
         publish(Path(scratch))
 
 

@@ -3,14 +3,19 @@
 import asyncio
 import os
 import signal
+from collections import Counter, deque
 from pathlib import Path
 
 import pytest
 
+from minikafka import AdminClient, Consumer
+from minikafka.client.administration.positions import find_group
 from minikafka.testing.broker import Broker
 from minikafka.tutorials.labs.accounts import Report
 from minikafka.tutorials.labs.child import Child, ChildFailed
+from minikafka.tutorials.labs.drain import GROUP, reserve_slot
 from minikafka.tutorials.labs.load_levelling import Plan, Run
+from minikafka.tutorials.labs.service import TOPIC
 
 from ...support.waiting import DEADLINE_S
 
@@ -113,3 +118,28 @@ def test_slots_are_dealt_out_and_none_is_lost():
     assert Plan(rate=5000, work_ms=20).slot_count == 50
     assert Plan(slots=7, workers=3).worker_slots() == [3, 2, 2]
     assert Plan(slots=2, workers=3).worker_slots() == [1, 1]
+
+
+def test_a_worker_uses_all_its_slots_and_saves_up_no_idle_time():
+    slots_free_s = deque([0.0, 0.0])
+    arrivals_s = [10, 10, 10, 11, 11, 30]
+    assert [reserve_slot(slots_free_s, each, 2) for each in arrivals_s] == [12, 12, 14, 14, 16, 32]
+
+
+async def test_each_worker_gets_requests_in_proportion_to_its_slots(tmp_path: Path, broker: Broker):
+    shares: dict[str, list[int]] = {}
+
+    class WatchedRun(Run):
+        async def _watch_drain(self) -> None:
+            await super()._watch_drain()
+            async with Consumer(TOPIC, bootstrap_servers=broker.bootstrap_servers) as consumer:
+                counts = Counter([record.partition async for record in consumer.until_end()])
+            async with AdminClient(bootstrap_servers=broker.bootstrap_servers) as admin:
+                group = await find_group(admin, GROUP)
+            for member in group.members:
+                shares[member.client_id] = [counts[each.partition] for each in member.assignment]
+
+    plan = Plan(rate=RATE, seconds=1, timeout_s=30, work_ms=50, slots=5)
+    await WatchedRun(plan, "queued", broker.bootstrap_servers, tmp_path, ignore).measure()
+    assert plan.worker_slots() == [3, 2]
+    assert shares == {"drain-00": [120], "drain-01": [80]}

@@ -29,7 +29,7 @@ def test_only_the_direct_service_lost_requests():
 
 
 def test_every_record_was_processed():
-    names = ("workers", "workers-sweep", "outputs")
+    names = ("workers", "workers-sweep", "outputs", "free-threaded")
     assert all(cell["finished"] == cell["sent"] for name in names for cell in stored(name))
 
 
@@ -38,6 +38,18 @@ def test_a_pool_helps_with_waiting_but_not_with_computing_or_printing():
     assert waiting["pool"] < min(0.5, waiting["five threads a record"])
     assert times_single_thread("workers", "computing")["pool"] > 0.6
     assert all(times_single_thread("workers", "printing")[way] > 1.2 for way in THREADS)
+
+
+def test_without_the_interpreter_lock_a_pool_helps_with_computing():
+    locked, free = (times_single_thread(name, "computing") for name in ("workers", "free-threaded"))
+    assert stored("machine")["free_threaded_python"].endswith("t")
+    assert free["pool"] < min(0.75, locked["pool"])
+
+
+def test_the_workers_catch_up_as_the_formula_of_the_course_says():
+    results = stored("load-levelling")
+    # The load is twice the capacity, so the backlog takes as long as the burst.
+    assert results["runs"][1]["drain_s"] == pytest.approx(results["plan"]["seconds"], rel=0.1)
 
 
 def test_threads_gain_only_on_an_output_where_they_wait_at_the_same_time():

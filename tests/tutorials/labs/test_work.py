@@ -10,11 +10,11 @@ from types import SimpleNamespace
 import pytest
 
 from minikafka.client.record import ConsumerRecord
-from minikafka.client.work.runners import Inline, Pool, Processes
 from minikafka.tutorials.labs import work
 from minikafka.tutorials.labs.journal import ENTRY_BYTES, entries, pack
 from minikafka.tutorials.labs.work import COUNTS, PARTS, Handler, Kind, concurrency_of, share
 from minikafka.tutorials.labs.workers import KINDS
+from minikafka.worker.runners import Inline, Pool, Processes
 
 from ...support.waiting import DEADLINE_S
 

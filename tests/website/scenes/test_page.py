@@ -5,6 +5,7 @@ Building the site takes longer than any test. So CI builds it only once, with `m
 
 import re
 from collections.abc import Iterator
+from itertools import pairwise
 
 import pytest
 from playwright.sync_api import expect
@@ -65,6 +66,11 @@ Worker.prototype.terminate = function () {
     queueMicrotask(() => this.dispatchEvent(new ErrorEvent("error", { message: "NoGilError" })));
 };"""
 """Python that is ended in its sleep does this only sometimes."""
+OPEN_SHADOWS = """const { attachShadow } = Element.prototype;
+Element.prototype.attachShadow = function () {
+    return attachShadow.call(this, { mode: "open" });
+};"""
+"""The theme draws a diagram where a test cannot see it."""
 
 expect.set_options(timeout=DEADLINE_MS)
 
@@ -286,19 +292,22 @@ def test_only_the_checked_code_has_a_verdict(site):
     expect(page.locator(".earlier, .changed, .moves")).to_have_count(0)
 
 
-def test_the_failures_of_earlier_code_are_marked_in_all_editors(site):
+def test_a_failure_in_another_editor_is_marked_after_an_edit_and_gone_after_a_check(site):
     page = site.open("tutorials/09_controller.html")
-    *frames, last = (page.frame_locator("iframe").nth(index) for index in range(3))
-    for frame, source in zip(frames, ("if", f"{naive(9)}# My attempt"), strict=True):
+    frames = [page.frame_locator("iframe").nth(index) for index in range(3)]
+    for (frame, following), source in zip(pairwise(frames), ("if", naive(9)), strict=True):
         frame.get_by_role("textbox").fill(source)
         button(frame, "Check").click()
         expect(frame.locator(".broken")).to_be_visible()
-    last.get_by_role("textbox").fill(solved(9))
-    for frame in frames:
+        following.get_by_role("textbox").fill(solved(9))
         expect(frame.locator(".earlier")).to_contain_text("An earlier version of your code")
         expect(frame.locator(".broken")).to_have_count(0)
         expect(frame.locator("#result")).not_to_contain_text("fails.")
     expect(frames[1].locator(".moves")).to_be_visible()
+    button(frames[2], "Check").click()
+    expect(frames[2].locator(".complete")).to_be_visible()
+    for frame in frames:
+        expect(frame.locator(".earlier, .changed, .moves, .broken")).to_have_count(0)
 
 
 def test_after_a_new_start_the_first_part_fails(site):
@@ -402,6 +411,65 @@ def test_a_search_finds_pages_in_the_language_of_the_reader(site):
     assert {language_of(each) for each in search(site, "index.html", "acks=1")} == {"en"}
     [first, *_] = search(site, "tutorials/ko/index.html", "편집 가능한 설치")
     assert first.startswith("systems.ko.html#")
+
+
+@pytest.mark.parametrize(
+    ("page", "words"),
+    [
+        ("index.html", "how to read a topic to its end"),
+        ("index.html", "read all messages"),
+        ("index.ko.html", "토픽 끝까지 읽기"),
+    ],
+)
+def test_a_search_finds_how_to_read_a_whole_topic(site, page, words):
+    assert "client.html#read-a-topic-to-its-end" in search(site, page, words)[:3]
+
+
+@pytest.mark.parametrize(
+    ("path", "link"),
+    [
+        ("controller.html", "short scripts"),
+        ("tutorials/09_controller.html", "fifteen scripts"),
+        ("tutorials/ko/09_controller.html", "스크립트 열다섯 개"),
+    ],
+)
+def test_all_scripts_of_raft_open_from_their_table(site, path, link):
+    page = site.open(path)
+    page.get_by_role("link", name=link).click()
+    expect(page.get_by_role("cell", name="begin@2")).to_be_visible()
+    urls = page.locator("article td a").evaluate_all("(all) => all.map((each) => each.href)")
+    assert [page.request.get(url).status for url in urls] == [200] * 15
+
+
+def test_a_phone_shows_each_call_beside_its_meaning(site):
+    page = site.open("tasks.html", viewport=PHONE)
+    for cell in page.locator("article table").first.locator("td").all():
+        box = cell.bounding_box()
+        assert box["width"] > PHONE["width"] / 3
+        assert box["x"] + box["width"] <= PHONE["width"]
+
+
+@pytest.mark.parametrize("width", [390, 1280])
+def test_the_labels_of_the_election_are_readable(site, width):
+    page = site.open("controller.html", OPEN_SHADOWS, viewport={"width": width, "height": 900})
+    diagram = page.locator(".diagram svg")
+    expect(diagram).to_contain_text("majority")
+    assert diagram.evaluate("(svg) => svg.getScreenCTM().a") > 0.75
+    assert page.evaluate("document.documentElement.scrollWidth") <= width
+
+
+def test_the_colours_follow_the_system_until_the_reader_chooses(site):
+    page = site.open("tasks.html", color_scheme="dark")
+    body = page.locator("body")
+    expect(body).to_have_attribute("data-md-color-scheme", "slate")
+    page.emulate_media(color_scheme="light")
+    expect(body).to_have_attribute("data-md-color-scheme", "default")
+    page.reload()
+    expect(body).to_have_attribute("data-md-color-scheme", "default")
+    for name in ("Switch to light mode", "Switch to dark mode"):
+        page.get_by_title(name).click()
+    page.reload()
+    expect(body).to_have_attribute("data-md-color-scheme", "slate")
 
 
 def test_scenes_and_editors_run_without_storage(site):

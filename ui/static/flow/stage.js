@@ -40,7 +40,7 @@ export function stage(run, limits, button, nodes) {
         : h("p", { key: `vacant ${from}`, class: "vacant", style }, t("flow.noMember"));
     }),
     h("div", { key: "bench", class: "bench" },
-      members.length < limits.members && button("add", t("flow.add"), { key: "add" }),
+      button("add", t("flow.add"), { key: "add", isEnabled: members.length < limits.members }),
       unassigned.map((each) => card(each, run, button))),
     group(run, limits, button));
 }

@@ -73,8 +73,8 @@ function describeLastStep(run) {
   const [idle] = idleMembers(run);
   if (last?.kind === "crash") {
     // Other faults repeat records too, such as a commit that fails.
-    const twice = Math.min(run.twice - last.twice, last.uncommitted);
-    return [twice ? "repeated" : "recovered", { member: last.member, twice }, "good"];
+    const own = Math.min(run.twice - last.twice, last.uncommitted);
+    return [own ? "repeated" : "recovered", { member: last.member, twice: run.twice, hasOthers: run.twice > own }, "good"];
   }
   if (last?.kind === "second") {
     const left = sum(run.partitions.map(({ end }, index) => end - run.second[index]));

@@ -63,11 +63,12 @@ export class Guide {
 
   #experiment({ name, chapter }, state) {
     const isOpen = this.#open === name;
+    const links = name === "behind" ? this.#links(state) : [];
     const instructions = [
       h("dt", null, t("try.do")),
-      h("dd", null, t(`try.${name}.do`),
+      h("dd", null, t(`try.${name}.do`, links.length > 0),
         name === "early" && this.#earlyButton(state),
-        name === "behind" && this.#linkButtons(state)),
+        links.length > 0 && linkButtons(links, this.#app)),
       h("dt", null, t("try.watch")),
       h("dd", null, t(`try.${name}.watch`)),
     ];
@@ -98,12 +99,11 @@ export class Guide {
     await this.#ledger.write(1);
   }
 
-  /** The links from the leader to followers that are not the controller, which the leader needs. */
-  #linkButtons({ leader, replicas }) {
+  /** The links between the leader and a follower. A node that loses the controller leaves at once, so neither is that. */
+  #links({ leader, replicas }) {
     const { controller_id: controller } = this.#app.cluster;
-    const followers = replicas.filter((node) => node !== leader && node !== controller);
-    const pairs = followers.map((node) => [Math.min(node, leader), Math.max(node, leader)]);
-    return leader !== null && linkButtons(pairs, this.#app);
+    const pairs = replicas.filter((node) => node !== leader).map((node) => [Math.min(node, leader), Math.max(node, leader)]);
+    return leader === null ? [] : pairs.filter((pair) => !pair.includes(controller));
   }
 
   #toggle(name) {

@@ -17,6 +17,10 @@
 //   leave, join, leaderless                                the in-sync replicas and the leader, as reported
 //   stop, start, cut, restore, majority                    the nodes and links in /api/cluster
 //   send, respond, fail, check                             the page's own requests, and their responses
+//   late        all that a late report says                the nodes, as the page has shown them, could not have done it
+//
+// The nodes and the partition are reported separately, so their order follows from cause and effect: a node
+// stops before it loses its role, and after all that needed it.
 //
 // A state is one moment of a partition:
 //
@@ -36,8 +40,10 @@
 //   delivered      the offset up to which consumers can read, and producers with acks=all have their responses
 //   abandoned      the end of the records that only a failed leader had
 //   records, check the records that the page has written; see ledger.js
+//   responses      those of them whose response had arrived; `records` may also have later ones
 //   writes         the latest records that the server has written for any page; see ui/live.py
 //   time           in ms since 1970
+//   added          when the page has learned it, by its own clock
 
 import { acksOf, divergence, isReplaced, knownWrites, tally } from "./records.js";
 
@@ -46,22 +52,80 @@ import { acksOf, divergence, isReplaced, knownWrites, tally } from "./records.js
  * order is the only one that the rules of replication allow, even if both states are far apart.
  */
 export function stepsBetween(before, after) {
-  const { replicas, time, voters, lacksMajority, is_sampled, writes } = after;
-  const steps = new Steps({ ...before, replicas, time, voters, lacksMajority, is_sampled, writes });
+  const { replicas, time, added, voters, is_sampled, writes } = after;
+  const lacksMajority = before.lacksMajority && after.lacksMajority;
+  const steps = new Steps({ ...before, replicas, time, added, voters, lacksMajority, is_sampled, writes });
   ownSteps(steps, after);
-  nodeSteps(steps, after);
-  // Only the report of a new leader tells which records it has.
-  if (after.leader !== null && hasOffsets(after)) {
-    if (after.epoch !== before.epoch || after.leader !== before.leader) electionSteps(steps, after);
-    leaderSteps(steps, after);
-    for (const node of after.replicas) followerSteps(steps, after, node);
-    commitSteps(steps, after);
-  }
+  if (after.down.includes(before.leader)) reportSteps(steps, provenByResponses(steps.state, after));
+  const isBusy = hasProgress(steps.state, after);
+  stopSteps(steps, after, isBusy ? deposed(before, after) : after.down, isBusy);
+  startAndLinkSteps(steps, after, isBusy);
+  reportSteps(steps, after);
+  stopSteps(steps, after, after.down);
+  if (after.leader === null && before.leader !== null) steps.add("leaderless", {}, { leader: null, epoch: after.epoch });
   if (after.check !== before.check && !(after.check.epoch > steps.state.epoch)) {
     steps.add("check", { ...tally({ ...steps.state, check: after.check }), hasFailed: after.check.hasFailed }, { check: after.check });
   }
-  if (!steps.all.length && lacksMajority !== before.lacksMajority) steps.add("majority", { lacksMajority });
+  if (after.lacksMajority !== (steps.all.at(-1)?.state ?? before).lacksMajority) {
+    steps.add("majority", { lacksMajority: after.lacksMajority }, { lacksMajority: after.lacksMajority });
+  }
   return steps.all;
+}
+
+/** Whether a leader reports an election, other in-sync replicas, or records that have moved. */
+function hasProgress(before, after) {
+  if (after.leader === null || !hasOffsets(after)) return false;
+  const offsets = ({ ends, leader, flushed, watermark }) => [ends[leader], flushed, watermark];
+  const known = offsets(before);
+  return hasNewRoles(before, after) || offsets(after).some((each, index) => each > known[index])
+    || after.isr.some((node) => after.ends[node] > before.ends[node]);
+}
+
+function hasNewRoles(before, after) {
+  return after.epoch !== before.epoch || after.leader !== before.leader || String(after.isr) !== String(before.isr);
+}
+
+/** Return the nodes that no longer lead, or are no longer in sync. */
+function deposed(before, after) {
+  return before.isr.filter((node) => !after.isr.includes(node) || (node === before.leader && node !== after.leader));
+}
+
+/** Whether a report needs a leader, or a majority, that was missing before it and still is. */
+export function isLate(before, after) {
+  const lacksLeader = before.down.includes(after.leader) && after.down.includes(after.leader);
+  const lacksMajority = before.lacksMajority && after.lacksMajority && hasNewRoles(before, after);
+  return Boolean(lacksLeader || lacksMajority) && hasProgress(before, after);
+}
+
+/** Whether a report and the nodes disagree, so that the next news of the nodes may change the steps. */
+export function isInDoubt(before, after) {
+  const lacksCause = !after.links.length && without(deposed(before, after), after.down).length > 0;
+  return lacksCause || isLate(before, after);
+}
+
+/** Return the report that a leader would have sent after its last responses, had it not stopped. */
+function provenByResponses(state, { responses = [], down, isr }) {
+  const own = responses.filter(({ epoch }) => epoch === state.epoch);
+  const endOf = (records, known) => Math.max(known, ...records.map(({ offset }) => offset + 1));
+  const flushed = endOf(own, state.flushed);
+  // A response does not tell whether the leader has waited for a follower that has failed too.
+  const isWhole = without(state.isr, [state.leader]).every((node) => isr.includes(node) && !state.down.includes(node));
+  const watermark = endOf(own.filter(({ isEarly }) => isWhole && !isEarly), state.watermark);
+  const raised = state.isr.map((node) => [node, Math.max(state.ends[node] ?? 0, node === state.leader ? flushed : watermark)]);
+  const isNews = flushed > state.flushed || watermark > state.watermark;
+  return { ...state, down, flushed, watermark, ends: isNews ? { ...state.ends, ...Object.fromEntries(raised) } : {} };
+}
+
+/** Add the steps of a leader's report. Only the report of a new leader tells which records it has. */
+function reportSteps(steps, after) {
+  if (after.leader === null || !hasOffsets(after)) return;
+  const before = steps.state;
+  const told = isLate(before, after) ? new Steps(before) : steps;
+  if (after.epoch !== before.epoch || after.leader !== before.leader) electionSteps(told, after);
+  leaderSteps(told, after);
+  for (const node of after.replicas) followerSteps(told, after, node);
+  commitSteps(told, after);
+  if (told !== steps && told.all.length) steps.add("late", { node: after.leader, isNew: after.epoch !== before.epoch }, told.state);
 }
 
 /** The steps so far, and the state after them. */
@@ -94,19 +158,28 @@ function ownSteps(steps, { records = [] }) {
   } else steps.change({ records });
 }
 
-function nodeSteps(steps, after) {
-  const before = steps.state;
-  for (const node of without(after.down, before.down)) {
-    const values = { node, isLeader: node === before.leader, hasFollowers: after.replicas.length > 1, voters: after.voters };
-    steps.add("stop", values, { down: [...steps.state.down, node] });
+/** Add a step for those of `nodes` that have stopped. With `isBusy`, later steps still need the majority. */
+function stopSteps(steps, after, nodes, isBusy = false) {
+  for (const node of without(after.down, steps.state.down).filter((each) => nodes.includes(each))) {
+    const down = [...steps.state.down, node];
+    const later = without(after.down, down).length;
+    const { total = 0, running: last = 0 } = after.voters ?? {};
+    const running = Math.min(last + later, total);
+    const voters = { total, running, areEnough: !total || running > total / 2 };
+    const values = { node, isLeader: node === steps.state.leader, hasFollowers: after.replicas.length > 1, voters };
+    steps.add("stop", values, later || isBusy ? { down } : { down, lacksMajority: after.lacksMajority });
   }
+}
+
+function startAndLinkSteps(steps, after, isBusy) {
+  const before = steps.state;
+  const links = isBusy ? { links: after.links } : { links: after.links, lacksMajority: after.lacksMajority };
   for (const node of without(before.down, after.down)) {
     const isBehind = node !== after.leader && !after.down.includes(after.leader) && before.ends[node] < after.ends[after.leader];
     steps.add("start", { node, isBehind }, { down: without(steps.state.down, [node]) });
   }
-  for (const link of without(after.links, before.links)) steps.add("cut", { nodes: link }, { links: after.links });
-  for (const link of without(before.links, after.links)) steps.add("restore", { nodes: link }, { links: after.links });
-  if (after.leader === null && before.leader !== null) steps.add("leaderless", {}, { leader: null, epoch: after.epoch });
+  for (const link of without(after.links, before.links)) steps.add("cut", { nodes: link }, links);
+  for (const link of without(before.links, after.links)) steps.add("restore", { nodes: link }, links);
 }
 
 function electionSteps(steps, { leader, epoch, epochs, ends }) {
@@ -138,7 +211,8 @@ function electionSteps(steps, { leader, epoch, epochs, ends }) {
   steps.add("abandon", { nodes, ...range, wasCommitted, acks: acksOf(state, range, nodes[0]) }, { abandoned: to });
 }
 
-function leaderSteps(steps, { leader, ends, flushed, watermark, isr, down }) {
+function leaderSteps(steps, { leader, ends, flushed, watermark, isr }) {
+  const { down } = steps.state;
   const added = { from: steps.state.ends[leader], to: ends[leader] };
   if (added.to > added.from) {
     steps.add("append", { node: leader, ...added, acks: acksOf(steps.state, added) }, { ends: { ...steps.state.ends, [leader]: added.to } });
@@ -151,7 +225,8 @@ function leaderSteps(steps, { leader, ends, flushed, watermark, isr, down }) {
   steps.add("flush", values, { flushed: range.to });
 }
 
-function followerSteps(steps, { leader, ends, down, epochs, start = 0 }, node) {
+function followerSteps(steps, { leader, ends, epochs, start = 0 }, node) {
+  const { down } = steps.state;
   const [known, to] = [steps.state.ends[node], ends[node]];
   if (node === leader || to === undefined) return;
   const endAt = (end) => ({
@@ -189,13 +264,17 @@ function commitSteps(steps, { isr, watermark, start }) {
   if (start > before.start) steps.add("delete", { from: before.start, to: start }, { start });
 }
 
+/** Whether two states have the same nodes, in the same roles. */
+export function hasSameNodes(one, other) {
+  const nodes = (state) => JSON.stringify([state.down.toSorted(), state.links, state.lacksMajority, hasOffsets(state)]);
+  return !hasNewRoles(one, other) && nodes(one) === nodes(other);
+}
+
 /** Whether nothing happens between two states, except that records move towards the consumers. */
 export function onlyRecordsMove(before, after) {
-  const others = ({ leader, epoch, isr, down, links, start, check }) => (
-    JSON.stringify([leader, epoch, isr, down, links, start, check?.number])
-  );
+  const isQuiet = hasSameNodes(before, after) && before.start === after.start && before.check?.number === after.check?.number;
   const losesRecords = ([node, end]) => end > before.ends[before.leader] || end > after.ends[node];
-  return others(before) === others(after) && !Object.entries(before.ends).some(losesRecords);
+  return isQuiet && !Object.entries(before.ends).some(losesRecords);
 }
 
 /** Return the nodes or links that are not among the others. */

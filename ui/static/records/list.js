@@ -54,9 +54,10 @@ export class RecordList {
           row.value ? preview(row.value) : t(letter ? "noCopy" : "tombstone")),
         row.is_cut && h("small", { class: "quiet" }, t("recordIsCut")),
         row.transaction && h("span", { class: "badge behind" }, t(`transaction.${row.transaction}`)),
-        letter?.is_resent && h("span", { class: "badge" }, t("wasResent"))),
+        letter?.is_resent && h("span", { class: "badge" }, t("wasResent")),
+        letter?.is_cancelled && h("span", { class: "badge" }, t("wasCancelled"))),
       forms && row.transaction && h("p", { class: "quiet" }, t(`transactionMeaning.${row.transaction}`)),
-      forms && letter && !letter.is_resent && !row.transaction && h("p", null, this.#resender.button(row)),
+      forms && letter && !letter.is_resent && !letter.is_cancelled && !row.transaction && h("p", null, this.#resender.button(row)),
       forms && this.#fields(row, forms)));
   }
 

@@ -22,7 +22,7 @@ export class Resender {
       question: t("resendAll"),
       action: t("continue"),
       fields: [{ name: "error", label: t("errorContains"), hint: t("errorHint") }],
-      submit: ({ error }) => this.#plan({ error: error || null }),
+      submit: ({ error }) => this.#plan({ error: error.trim() || null }),
     }));
   }
 

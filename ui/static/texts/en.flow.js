@@ -116,9 +116,10 @@ export default {
     `Member ${member} has crashed. The group notices in ${seconds} s.`,
     "It had no partition, so it had no work to lose.",
   ],
-  "flow.say.repeated": ({ member, twice }) => [
+  "flow.say.repeated": ({ member, twice, hasOthers }) => [
     `Nothing is lost, but ${count(twice, "record")} ${twice === 1 ? "was" : "were"} done twice.`,
-    `A commit saves a member’s place in the log. Member ${member} crashed before its next one, so that work was repeated.`,
+    `A commit saves a member’s place in the log. Member ${member} crashed before its next one, so that work was repeated.`
+      + (hasOthers ? " The count includes other failures." : ""),
   ],
   "flow.say.recovered": ({ member }) => [
     `The group goes on without member ${member}, and nothing is lost.`,

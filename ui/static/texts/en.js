@@ -11,10 +11,11 @@ const nodes = (ids, word) => `${ids.length === 1 ? "node" : "nodes"} ${list(ids,
 
 /** Name the records from one offset up to another. Their number is unknown: compaction leaves gaps. */
 const records = ({ from, to }) => (to - from === 1 ? `record ${from}` : `records ${from} to ${to - 1}`);
+const atMost = (text, isBound = true) => (isBound ? `at most ${text}` : text);
 /** The number of jobs is null if the user may not see the group. */
-const jobsOf = (kind, jobs) => {
+const jobsOf = (kind, jobs, isBound = false) => {
   const noun = kind === "dead" ? "dead letter" : `${kind} job`;
-  return jobs === null ? `the ${noun}s` : count(jobs, noun);
+  return jobs === null ? `the ${noun}s` : atMost(count(jobs, noun), isBound);
 };
 const capital = (text) => text[0].toUpperCase() + text.slice(1);
 const isOne = ({ from, to }) => to - from === 1;
@@ -157,6 +158,9 @@ export default {
   watch: "Replication",
   deleteQuestion: (name) => `Delete the topic ${name} with all its records? This cannot be undone.`,
   deletesDelayed: (name) => `Its delayed records are deleted too, with the topic ${name}.`,
+  deletesOffsets: (groups) => (
+    `These groups lose their offsets in it: ${groups}. A group that has no members and no other offsets then expires.`
+  ),
   topicCreated: (name, partitions) => `Created the topic ${name} with ${count(partitions, "partition")}.`,
   topicDeleted: (name) => `Deleted the topic ${name}.`,
   emptyTopic: "Empty topic",
@@ -221,6 +225,7 @@ export default {
     `Resend ${count(letters, "dead letter")}? Every group of ${topics} reads ${letters === 1 ? "it" : "them"} again.`
   ),
   wasResent: "resent",
+  wasCancelled: "cancelled",
   resendResult: (resent) => `${count(resent, "dead letter")} resent.`,
   nothingResent: "No dead letter can be resent.",
   "skipped.already_resent": (letters) => `Skipped ${format(letters)} that had already been resent.`,
@@ -233,6 +238,7 @@ export default {
   taskQueue: "Task queue",
   queueGroup: "Group",
   "jobs.waiting": "Waiting",
+  "jobs.waiting or finished": "Waiting or finished",
   "jobs.delayed": "Delayed",
   "jobs.dead": "Dead",
   oldestJob: "Longest wait",
@@ -242,8 +248,8 @@ export default {
   "jobsTitle.waiting": "Waiting jobs",
   "jobsTitle.delayed": "Delayed jobs",
   waitingJobsLead: "A sample of the jobs that are due or running: the oldest one in each partition.",
-  delayedJobsLead: (shown, all) => (
-    `Jobs that are planned for later, or are waiting for a retry.${all > shown ? ` Showing ${format(shown)} of ${format(all)}.` : ""}`
+  delayedJobsLead: (shown, all, allText) => (
+    `Jobs that are planned for later, or are waiting for a retry.${all > shown ? ` Showing ${format(shown)} of ${allText}.` : ""}`
   ),
   "timeTitle.since": "Waiting since",
   "timeTitle.due": "Due",
@@ -275,6 +281,7 @@ export default {
   keepJob: "Back",
   cancelQuestion: (task, id) => `Cancel job ${id} of task ${task}? This cannot be undone. If the job is already running, it is not interrupted.`,
   jobCancelled: (task, id) => `Cancelled job ${id} of task ${task}.`,
+  cancelMayBeLate: (task, id) => `The cancellation of job ${id} of task ${task} may have come too late: the job may have finished already.`,
   jobIsDue: (task, id) => `Job ${id} of task ${task} is due now.`,
   retriesAreDue: (jobs) => `${format(jobs)} ${jobs === 1 ? "retry is" : "retries are"} due now.`,
   noRetries: "No job is waiting for a retry.",
@@ -301,33 +308,37 @@ export default {
   retryNow: "Run retries now",
   schedules: "Schedules",
   timing: "Timing",
-  lastTick: "Last run",
-  nextTick: "Next run",
+  lastTick: "Last enqueued",
+  nextTick: "Next due",
+  scheduleIsOff: "switched off",
   noJobFound:
     "No job matches. Finished jobs are kept only if the queue has the option keep_done. Jobs that are still in an outbox, "
     + "a table in your database, cannot be found here.",
   waitingMayRun: "A job that is listed as waiting may already be running, or may have just finished.",
+  waitingMayBeFinished:
+    "The cluster has not told which jobs of a partition are finished. To ask that, the web UI's user needs the permission cluster-action.",
   moreJobs: (shown) => `These are the first ${count(shown, "job")}. Narrow the search to see others.`,
   tickNotSent: "overdue: no worker has enqueued it",
   queueHasFailingJobs: (name, jobs, task) => `queue ${name} has ${count(jobs, "failing job")} of task ${task}`,
   queueNeedsWorker: (name) => `queue ${name} has jobs to run, but no worker`,
   groupHasNoMember: (name) => `group ${name} has unread records, but no members`,
-  queueHasDeadLetters: (name, letters) => `queue ${name} has ${count(letters, "dead letter")} from the last 24 hours`,
-  queueHasParkedJobs: (name, jobs) => (
-    `queue ${name} has ${count(jobs, "parked job")}, which workers could not put into the queue when due; the workers' logs say why`
+  queueHasDeadLetters: (name, letters, isBound) => `queue ${name} has ${jobsOf("dead", letters, isBound)} from the last 24 hours`,
+  queueHasParkedJobs: (name, jobs, isBound) => (
+    `queue ${name} has ${jobsOf("parked", jobs, isBound)}, which workers could not put into the queue when due; the workers' logs say why`
   ),
   moreQueueWarnings: (more) => `${count(more, "more warning")} about queues`,
   queuesUnknown: "cannot read the state of the queues",
   "purge.waiting": "Purge waiting jobs",
   "purge.delayed": "Purge delayed jobs",
   "purge.dead": "Purge dead letters",
-  purgeQuestion: (kind, jobs) => `Delete ${jobsOf(kind, jobs)}?`,
+  purgeQuestion: (kind, jobs, isBound) => `Delete ${jobsOf(kind, jobs, isBound)}?`,
   purgeRetries: (jobs, mayBeMore) => (
     `${mayBeMore ? "At least " : ""}${format(jobs)} of them ${jobs === 1 ? "has failed, and waits" : "have failed, and wait"} for a retry.`
   ),
-  mayCountCancelled: "The queue is too long to find all cancelled jobs, so these figures may include some.",
+  atMost,
+  upperBounds: "A figure with “at most” may include finished or cancelled jobs, and transaction markers: not all records could be checked.",
   purgeScope: "This deletes all earlier records of their partitions too, also finished ones. In total:",
-  purgeResult: (kind, jobs, isBound) => `Purged ${isBound && jobs !== null ? "at most " : ""}${jobsOf(kind, jobs)}.`,
+  purgeResult: (kind, jobs, isBound) => `Purged ${jobsOf(kind, jobs, isBound)}.`,
   "purgeMissed.waiting": (jobs) => `Workers took ${count(jobs, "job")} in the meantime.`,
   "purgeMissed.delayed": (jobs) => `Workers moved ${count(jobs, "job")} on in the meantime: purge again.`,
   "purgeMissed.dead": (letters) => `${count(letters, "dead letter")} left the queue in the meantime, as by a resend.`,
@@ -532,6 +543,9 @@ export default {
     + (isClean ? ` It was in sync, so it has every record below the high watermark (${format(watermark)}).` : "")
     + (isClean && !losesEarly ? " With acks=all, no acknowledged record is lost." : "")
   ),
+  "step.late": ({ node, isNew }) => (
+    `The picture now shows a report of node ${node} from before the last failure.${isNew ? " It had been elected as the leader." : ""}`
+  ),
   "step.leave": ({ node }) => `Node ${node} is no longer in sync, so the leader does not wait for it.`,
   "step.join": ({ node }) => `Node ${node} has caught up with the leader: it is in sync.`,
   "step.truncate": (step) => (
@@ -556,7 +570,7 @@ export default {
   ),
   writeEarly: "Freeze, and write with acks=1",
   "try.behind": "A follower falls behind",
-  "try.behind.do": "Freeze a follower, or cut its link to the leader. Write a record at once.",
+  "try.behind.do": (hasLinks) => `Freeze a follower${hasLinks ? ", or cut its link to the leader" : ""}. Write a record at once.`,
   "try.behind.watch":
     "The record waits for this follower. After some seconds, the follower is no longer in sync, and the producer gets its response.",
   "try.behind.why": (isr) => (

@@ -117,9 +117,10 @@ export default {
     `멤버 ${subject(member)} 죽었습니다. 그룹은 ${seconds}초 뒤에 알아차립니다.`,
     "맡은 파티션이 없었으므로 잃을 작업도 없습니다.",
   ],
-  "flow.say.repeated": ({ member, twice }) => [
+  "flow.say.repeated": ({ member, twice, hasOthers }) => [
     `유실은 없지만, 레코드 ${format(twice)}개가 두 번 처리되었습니다.`,
-    `커밋은 로그에서의 위치를 저장합니다. 멤버 ${subject(member)} 다음 커밋 전에 죽어서, 그사이의 작업이 반복되었습니다.`,
+    `커밋은 로그에서의 위치를 저장합니다. 멤버 ${subject(member)} 다음 커밋 전에 죽어서, 그사이의 작업이 반복되었습니다.`
+      + (hasOthers ? " 이 수에는 다른 장애로 반복된 것도 들어 있습니다." : ""),
   ],
   "flow.say.recovered": ({ member }) => [
     `그룹은 멤버 ${member} 없이 계속하고, 유실은 없습니다.`,

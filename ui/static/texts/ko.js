@@ -11,8 +11,9 @@ const topic = (value) => withParticle(value, "은/는");
 /** Name the records from one offset up to another, without a particle. */
 const records = ({ from, to }) => (to - from === 1 ? `${from}번 레코드` : `${from}번부터 ${to - 1}번까지의 레코드`);
 
-const jobsOf = (kind, jobs, bound = "") => (
-  `${{ waiting: "대기 작업", delayed: "지연 작업", dead: "데드 레터" }[kind]} ${jobs === null ? "전부" : `${bound}${format(jobs)}개`}`
+const atMost = (text, isBound = true) => (isBound ? `최대 ${text}` : text);
+const jobsOf = (kind, jobs, isBound = false) => (
+  `${{ waiting: "대기 작업", delayed: "지연 작업", dead: "데드 레터" }[kind]} ${jobs === null ? "전부" : atMost(`${format(jobs)}개`, isBound)}`
 );
 
 export default {
@@ -150,8 +151,9 @@ export default {
   offsets: "오프셋",
   segments: "세그먼트",
   watch: "복제 과정 보기",
-  deleteQuestion: (name) => `토픽 ${name}의 모든 레코드가 함께 삭제되며, 되돌릴 수 없습니다. 삭제할까요?`,
+  deleteQuestion: (name) => `${name} 토픽을 삭제할까요? 모든 레코드도 함께 삭제되며, 되돌릴 수 없습니다.`,
   deletesDelayed: (name) => `지연 레코드가 들어 있는 ${name} 토픽도 함께 삭제됩니다.`,
+  deletesOffsets: (groups) => `다음 그룹은 이 토픽의 오프셋을 잃습니다: ${groups}. 멤버도 다른 오프셋도 없는 그룹은 이후 만료되어 사라집니다.`,
   topicCreated: (name, partitions) => `파티션이 ${format(partitions)}개인 ${name} 토픽을 만들었습니다.`,
   topicDeleted: (name) => `${name} 토픽을 삭제했습니다.`,
   emptyTopic: "토픽 비우기",
@@ -214,6 +216,7 @@ export default {
     `데드 레터 ${format(letters)}개를 다시 보낼까요? ${topics} 토픽의 모든 그룹이 다시 읽게 됩니다.`
   ),
   wasResent: "다시 보냄",
+  wasCancelled: "취소됨",
   resendResult: (resent) => `데드 레터 ${format(resent)}개를 다시 보냈습니다.`,
   nothingResent: "다시 보낼 수 있는 데드 레터가 없습니다.",
   "skipped.already_resent": (letters) => `이미 보낸 ${format(letters)}개는 건너뜁니다.`,
@@ -226,6 +229,7 @@ export default {
   taskQueue: "태스크 큐",
   queueGroup: "그룹",
   "jobs.waiting": "대기",
+  "jobs.waiting or finished": "대기 또는 종료",
   "jobs.delayed": "지연",
   "jobs.dead": "데드 레터",
   oldestJob: "최장 대기",
@@ -235,8 +239,8 @@ export default {
   "jobsTitle.waiting": "대기 중인 작업",
   "jobsTitle.delayed": "지연 작업",
   waitingJobsLead: "실행을 기다리거나 실행 중인 작업의 일부입니다. 파티션마다 가장 오래된 작업 하나를 표시합니다.",
-  delayedJobsLead: (shown, all) => (
-    `나중에 실행하도록 예약되었거나 재시도를 기다리는 작업입니다.${all > shown ? ` ${format(all)}개 중 ${format(shown)}개를 표시합니다.` : ""}`
+  delayedJobsLead: (shown, all, allText) => (
+    `나중에 실행하도록 예약되었거나 재시도를 기다리는 작업입니다.${all > shown ? ` ${allText}개 중 ${format(shown)}개를 표시합니다.` : ""}`
   ),
   "timeTitle.since": "대기 시작",
   "timeTitle.due": "예정 시각",
@@ -268,6 +272,7 @@ export default {
   keepJob: "돌아가기",
   cancelQuestion: (task, id) => `${task} 태스크의 ${id} 작업을 취소할까요? 되돌릴 수 없습니다. 이미 실행 중인 작업은 중단되지 않습니다.`,
   jobCancelled: (task, id) => `${task} 태스크의 ${id} 작업을 취소했습니다.`,
+  cancelMayBeLate: (task, id) => `${task} 태스크의 ${id} 작업은 이미 끝났을 수 있습니다. 그렇다면 취소가 너무 늦었습니다.`,
   jobIsDue: (task, id) => `${task} 태스크의 ${id} 작업을 바로 실행하도록 했습니다.`,
   retriesAreDue: (jobs) => `재시도 ${format(jobs)}개를 바로 실행하도록 했습니다.`,
   noRetries: "재시도를 기다리는 작업이 없습니다.",
@@ -294,29 +299,32 @@ export default {
   retryNow: "재시도 바로 실행",
   schedules: "스케줄",
   timing: "주기",
-  lastTick: "마지막 실행 시각",
-  nextTick: "다음 실행 시각",
+  lastTick: "마지막으로 큐에 넣은 시각",
+  nextTick: "다음 예정 시각",
+  scheduleIsOff: "꺼짐",
   noJobFound: "일치하는 작업이 없습니다. 끝난 작업은 keep_done을 설정한 큐에서만 검색되고, 아직 아웃박스(데이터베이스의 테이블)에 있는 작업은 검색되지 않습니다.",
   waitingMayRun: "대기로 표시된 작업은 이미 실행 중이거나 방금 끝났을 수도 있습니다.",
+  waitingMayBeFinished: "파티션의 어느 작업이 끝났는지 클러스터가 알려 주지 않았습니다. 이를 조회하려면 웹 UI의 사용자에게 cluster-action 권한이 필요합니다.",
   moreJobs: (shown) => `처음 ${format(shown)}개만 표시합니다. 다른 작업을 보려면 검색 조건을 좁히세요.`,
   tickNotSent: "기한 지남: 작업을 큐에 넣은 워커가 없습니다",
   queueHasFailingJobs: (name, jobs, task) => `${name} 큐에서 ${task} 태스크의 작업 ${format(jobs)}개가 실패하고 있습니다`,
   queueNeedsWorker: (name) => `${name} 큐에 실행할 작업이 있지만 워커가 없습니다`,
   groupHasNoMember: (name) => `${name} 그룹에 읽지 않은 레코드가 있지만 멤버가 없습니다`,
-  queueHasDeadLetters: (name, letters) => `${name} 큐에 최근 24시간 동안 생긴 데드 레터가 ${format(letters)}개 있습니다`,
-  queueHasParkedJobs: (name, jobs) => (
-    `${name} 큐에 예정 시각이 되었지만 워커가 큐에 넣지 못해 보류된 작업이 ${format(jobs)}개 있습니다. 이유는 워커의 로그에 있습니다`
+  queueHasDeadLetters: (name, letters, isBound) => `${name} 큐에 최근 24시간 동안 생긴 데드 레터가 ${atMost(format(letters), isBound)}개 있습니다`,
+  queueHasParkedJobs: (name, jobs, isBound) => (
+    `${name} 큐에 예정 시각이 되었지만 워커가 큐에 넣지 못해 보류된 작업이 ${atMost(format(jobs), isBound)}개 있습니다. 이유는 워커의 로그에 있습니다`
   ),
   moreQueueWarnings: (more) => `큐에 대한 경고가 ${format(more)}개 더 있습니다`,
   queuesUnknown: "큐의 상태를 읽을 수 없습니다",
   "purge.waiting": "대기 작업 비우기",
   "purge.delayed": "지연 작업 비우기",
   "purge.dead": "데드 레터 비우기",
-  purgeQuestion: (kind, jobs) => `${jobsOf(kind, jobs)}를 삭제할까요?`,
+  purgeQuestion: (kind, jobs, isBound) => `${jobsOf(kind, jobs, isBound)}를 삭제할까요?`,
   purgeRetries: (jobs, mayBeMore) => `그중 ${mayBeMore ? "적어도 " : ""}${format(jobs)}개는 실패한 뒤 재시도를 기다리는 작업입니다.`,
-  mayCountCancelled: "큐가 너무 길어서 취소된 작업을 모두 찾지는 못했습니다. 이 수치에 일부가 포함되어 있을 수 있습니다.",
+  atMost,
+  upperBounds: "“최대”가 붙은 수치에는 끝났거나 취소된 작업과 트랜잭션 마커가 포함될 수 있습니다. 모든 레코드를 확인하지는 못했기 때문입니다.",
   purgeScope: "같은 파티션의 이전 레코드는 처리가 끝난 것까지 모두 삭제됩니다. 삭제되는 전체 레코드:",
-  purgeResult: (kind, jobs, isBound) => `${jobsOf(kind, jobs, isBound ? "최대 " : "")}를 비웠습니다.`,
+  purgeResult: (kind, jobs, isBound) => `${jobsOf(kind, jobs, isBound)}를 비웠습니다.`,
   "purgeMissed.waiting": (jobs) => `그사이에 워커가 작업 ${format(jobs)}개를 가져갔습니다.`,
   "purgeMissed.delayed": (jobs) => `그사이에 워커가 작업 ${format(jobs)}개를 옮겼습니다. 다시 비우세요.`,
   "purgeMissed.dead": (letters) => `그사이에 데드 레터 ${format(letters)}개가 다시 보내기 등으로 큐에서 빠졌습니다.`,
@@ -517,6 +525,9 @@ export default {
     + (isClean ? ` 동기화되어 있었으므로 하이 워터마크(${format(watermark)}) 아래의 레코드가 모두 있습니다.` : "")
     + (isClean && !losesEarly ? " acks=all로 확인 응답을 받은 레코드는 하나도 유실되지 않았습니다." : "")
   ),
+  "step.late": ({ node, isNew }) => (
+    `마지막 장애 전에 노드 ${subject(node)} 보낸 보고를 이제 그림에 반영했습니다.${isNew ? " 이 노드는 그때 리더로 선출되어 있었습니다." : ""}`
+  ),
   "step.leave": ({ node }) => `노드 ${topic(node)} 더 이상 동기화된 복제본이 아닙니다. 리더는 이 노드를 기다리지 않습니다.`,
   "step.join": ({ node }) => `노드 ${subject(node)} 리더를 따라잡아 동기화되었습니다.`,
   "step.truncate": (step) => (
@@ -541,7 +552,7 @@ export default {
   ),
   writeEarly: "동결하고 acks=1로 쓰기",
   "try.behind": "팔로워가 뒤처지면",
-  "try.behind.do": "팔로워 하나를 동결하거나, 리더와의 연결을 끊으세요. 그리고 바로 레코드를 쓰세요.",
+  "try.behind.do": (hasLinks) => `팔로워 하나를 ${hasLinks ? "동결하거나, 리더와의 연결을 끊으세요" : "동결하세요"}. 그리고 바로 레코드를 쓰세요.`,
   "try.behind.watch":
     "레코드는 이 팔로워를 기다립니다. 몇 초 뒤 팔로워가 동기화된 복제본에서 빠지면 프로듀서가 확인 응답을 받습니다.",
   "try.behind.why": (isr) => (

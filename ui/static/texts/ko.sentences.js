@@ -258,6 +258,15 @@ export default {
     "{1} 그룹에는 재설정할 오프셋이 없습니다. 새로 정하려면 `minikafka group reset-offsets` 명령을 --topic 옵션과 함께 실행하세요",
   "workers keep their jobs or their state in '{}'; to delete a queue's {} jobs, use `minikafka queue purge QUEUE --{}`":
     "{1} 토픽에는 워커의 작업이나 상태가 저장됩니다. 작업을 삭제하려면 큐 페이지에서 비우세요",
+  "workers keep their jobs or their state in '{}'; to delete the whole queue, use `minikafka queue delete {}`":
+    "{1} 토픽에는 워커의 작업이나 상태가 저장됩니다. 큐 전체를 삭제하려면 `minikafka queue delete {2}` 명령을 실행하세요",
+  "topic '{}' needs {}={} to keep its records: {error}": "{1} 토픽의 레코드를 유지하려면 {2}={3} 설정이 필요합니다",
+  "without the group '{}', finished jobs could run again; to delete the whole queue, use `minikafka queue delete {}`":
+    "{1} 그룹이 없으면 끝난 작업이 다시 실행될 수 있습니다. 큐 전체를 삭제하려면 `minikafka queue delete {2}` 명령을 실행하세요",
+  "without the group '{}', delayed records could be delivered again; delete the topic of that name first":
+    "{1} 그룹이 없으면 지연된 레코드가 다시 전달될 수 있습니다. 먼저 같은 이름의 토픽을 삭제하세요",
+  "a reset of the group '{}' could repeat finished jobs or skip waiting ones; to drop jobs, use `minikafka queue purge {}` or `minikafka queue cancel`, and to run a failed job again, `minikafka queue retry`":
+    "{1} 그룹을 재설정하면 끝난 작업을 다시 실행하거나 대기 중인 작업을 건너뛸 수 있습니다. 작업을 비우거나 취소하거나 재시도하려면 {2} 큐의 페이지를 사용하세요",
   "the Schema Registry needs '{}'; delete schemas through its REST API":
     "{1} 토픽은 스키마 레지스트리에 필요합니다. 스키마는 REST API로 삭제하세요",
   "without the records of '{}', dead letters could be resent twice": "{1} 토픽의 레코드가 없으면 데드 레터를 두 번 보낼 수 있습니다",
@@ -268,8 +277,6 @@ export default {
   "at most {} records may wait: let the members catch up": "레코드는 {1}개까지만 대기할 수 있습니다. 멤버가 따라잡을 때까지 기다리세요",
 
   // Problems of the cluster
-  "a retention limit on topic {} deletes jobs that have not run yet; to keep them, set {}=-1":
-    "{1} 토픽에 보존 한도를 두면 아직 실행되지 않은 작업이 삭제됩니다. 작업을 유지하려면 {2}=-1로 설정하세요",
   "the cluster has no group '{}'": "클러스터에 {1} 그룹이 없습니다",
   "the cluster has no node {}": "클러스터에 노드 {1}이/가 없습니다",
   "cannot tell which records were aborted: {error}": "어떤 레코드의 트랜잭션이 중단되었는지 알 수 없습니다: {1}",

@@ -4,7 +4,7 @@ import { actionButton } from "../actions.js";
 import { path, send } from "../api.js";
 import { h } from "../dom.js";
 import { t } from "../language.js";
-import { Table, sentence, state, wrappable } from "../parts.js";
+import { Table, sentence, wrappable } from "../parts.js";
 
 /** Return a function that makes the table of such rows as /api/configs returns; null stands for a denial. */
 export function configTable(kind, name, app) {
@@ -35,14 +35,13 @@ export function configTable(kind, name, app) {
   ], app.redraw, (row) => `${row.name} ${row.value}`);
 
   function change(row) {
-    const hint = row.warning ? state("warning", sentence(row.warning)) : t("emptyIsDefault");
     return {
       question: t("changeConfig", row.name),
       action: t("change"),
-      fields: [{ name: "value", label: t("value"), value: row.value, hint }],
+      fields: [{ name: "value", label: t("value"), value: row.value, hint: t("emptyIsDefault") }],
       submit: async ({ value }) => {
-        const { warnings = [] } = await send("PATCH", path`/api/configs/${kind}/${name}`, { [row.name]: value || null });
-        return { done: t(value ? "configChanged" : "configRestored", row.name), warnings: warnings.map(sentence) };
+        await send("PATCH", path`/api/configs/${kind}/${name}`, { [row.name]: value || null });
+        return { done: t(value ? "configChanged" : "configRestored", row.name) };
       },
     };
   }

@@ -104,9 +104,9 @@ export class FlowView {
     }));
   }
 
-  /** If the focused button has left the picture with its member, the focus continues with the story. */
+  /** If the focused button has left the picture with its member, the focus moves to the button below the members. */
   #keepFocus = () => {
-    if (this.#usesKeyboard && document.activeElement === document.body) document.querySelector(".flow .next")?.focus();
+    if (this.#usesKeyboard && document.activeElement === document.body) document.querySelector(".bench .add")?.focus();
   };
 
   async #send(action, body, { detail: clicks }) {

@@ -6,6 +6,8 @@ import { number, t, time } from "../language.js";
 import { Table, errorState, facts, select, state, wrappable } from "../parts.js";
 
 const STATES = ["retrying", "dead", "parked", "waiting", "delayed", "cancelled", "done"];
+/** The state of a job that a search for waiting ones finds if the cluster does not tell more. */
+export const WAITING_OR_FINISHED = "waiting or finished";
 const FINAL_STATES = ["cancelled", "done", "gone"];
 const MAX_CELL_CHARACTERS = 200;
 /** The pause before an open job is looked up again, as a multiple of the time that the last search took. */
@@ -47,12 +49,17 @@ export class JobSearch {
     this.#show({ done: 0, total: 0 });
   }
 
-  /** Read the open job, or else the results, again after a change. */
+  /** Read the results and the open job again after a change. That job stays open, even if it no longer matches. */
   repeat() {
-    if (this.#opened) {
-      this.#stopFollowing();
-      this.follow();
-    } else if (this.#query) this.start(this.#query);
+    this.close();
+    this.follow();
+    if (!this.#query) return;
+    this.#stream = search(this.#groupId, this.#query, (found) => {
+      if (found.total !== undefined) return;
+      this.#stream.close();
+      this.#found = found;
+      this.#redraw();
+    });
   }
 
   /** Look up the present state of the open job, unless it is final. */
@@ -122,22 +129,23 @@ export class JobSearch {
         t("searched", done, total),
         h("button", { onclick: () => this.#show(null) }, t("stopSearch")));
     }
-    if (!jobs.length) return h("p", { class: "quiet", role: "status" }, t("noJobFound"));
+    if (!jobs.length) return !this.#opened && h("p", { class: "quiet", role: "status" }, t("noJobFound"));
     return [
-      jobs.length > 1 && this.#table.render(jobs, () => undefined),
+      (jobs.length > 1 || !this.#opened || keyOf(jobs[0]) !== keyOf(this.#opened)) && this.#table.render(jobs, () => undefined),
       hasMore && h("p", { class: "quiet" }, t("moreJobs", jobs.length)),
       jobs.some((job) => job.state === "waiting") && h("p", { class: "quiet" }, t("waitingMayRun")),
+      jobs.some((job) => job.state === WAITING_OR_FINISHED) && h("p", { class: "quiet" }, t("waitingMayBeFinished")),
     ];
   }
 }
 
-/** The dead jobs of a queue, which are read again when their number changes. */
+/** The dead jobs of a queue, which are read again when their number changes, or another one dies. */
 export class DeadJobs {
   #groupId;
   #redraw;
   #table;
   #stream = null;
-  #count = 0;
+  #version = null;
   #found = { jobs: [] };
 
   constructor(groupId, redraw, open, buttonsOf) {
@@ -152,20 +160,16 @@ export class DeadJobs {
     ], redraw);
   }
 
-  update(count) {
-    if (this.#stream || count === this.#count) return;
-    this.#count = count;
+  update({ dead, dead_end: end }) {
+    const version = dead ? `${dead} ${end}` : null;
+    if (this.#stream || version === this.#version) return;
+    this.#version = version;
     this.#stream = search(this.#groupId, { state: "dead" }, (found) => {
       if (found.total !== undefined) return;
       this.close();
       this.#found = found;
       this.#redraw();
     });
-  }
-
-  /** Let the next update read the jobs: one that was retried may have died again. */
-  expire() {
-    this.#count = undefined;
   }
 
   close() {
@@ -229,7 +233,7 @@ function timeMeaning(job) {
   if (job.state === "gone") return null;
   if (job.state === "dead" || job.duration_ms !== null) return "ended";
   if (job.state === "cancelled") return null;
-  return job.state === "waiting" ? "since" : "due";
+  return ["waiting", WAITING_OR_FINISHED].includes(job.state) ? "since" : "due";
 }
 
 /** The results of a search have jobs in all states, so each row says what its time means. */

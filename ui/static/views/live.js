@@ -363,8 +363,8 @@ export class LiveView {
   }
 
   #showNext() {
-    let isNew = this.#next();
-    if (!isNew && this.#isSteady && !this.#ledger.isWaiting && !document.hidden) {
+    let isNew = this.#next(true);
+    if (!isNew && this.#player.isAtEnd && this.#isSteady && !this.#ledger.isWaiting && !document.hidden) {
       this.#ledger.write().catch(() => {}); // A step shows the failure.
       isNew = this.#next();
     }
@@ -387,9 +387,9 @@ export class LiveView {
   }
 
   /** Go to the next step; returns false if there is none yet. */
-  #next() {
+  #next(isPatient = false) {
     this.#player.combineRecords(this.#ledger.end);
-    if (!this.#player.forward()) return false;
+    if (!this.#player.forward(isPatient)) return false;
     this.#guide.notice(this.#player.current);
     return true;
   }

@@ -7,14 +7,18 @@ import { groupType } from "../groups.js";
 import { duration, number, t } from "../language.js";
 import { Table, facts, loading, nameLink, numberColumn, state, wrappable } from "../parts.js";
 import { deletedRecords } from "../records/deleted.js";
-import { DeadJobs, JobSearch, argumentsColumn, errorColumn, scrollToSearch, second, taskColumn, timeColumn } from "./jobs.js";
+import {
+  DeadJobs, JobSearch, WAITING_OR_FINISHED, argumentsColumn, errorColumn, scrollToSearch, second, taskColumn, timeColumn,
+} from "./jobs.js";
 
 const KINDS = ["waiting", "delayed", "dead"];
 /** So many characters of an id are enough to search for the job. */
 const SHORT_ID = 8;
 const PAUSE_MINUTES = [10, 60, 480];
 /** What an operator can do with a job in each state. */
-const VERBS = { waiting: ["cancel"], delayed: ["cancel"], retrying: ["retry", "cancel"], dead: ["retry", "cancel"] };
+const VERBS = {
+  waiting: ["cancel"], [WAITING_OR_FINISHED]: ["cancel"], delayed: ["cancel"], retrying: ["retry", "cancel"], dead: ["retry", "cancel"],
+};
 
 /** Return the sentences about what needs attention in a queue of /api/queues. */
 export function queueWarnings(queue) {
@@ -24,8 +28,8 @@ export function queueWarnings(queue) {
     ...queue.outages.map((each) => `${t("queueHasOutage", queue.name, each.workers)}: ${each.reason}`),
     queue.needs_worker && t(queue.is_task_queue ? "queueNeedsWorker" : "groupHasNoMember", queue.name),
     ...queue.failing.map(({ task, error, jobs }) => t("queueHasFailingJobs", queue.name, jobs, task) + (error && `: ${error}`)),
-    queue.new_dead > 0 && t("queueHasDeadLetters", queue.name, queue.new_dead),
-    queue.parked > 0 && t("queueHasParkedJobs", queue.name, queue.parked),
+    queue.new_dead > 0 && t("queueHasDeadLetters", queue.name, queue.new_dead, queue.upper_bounds.includes("dead")),
+    queue.parked > 0 && t("queueHasParkedJobs", queue.name, queue.parked, queue.upper_bounds.includes("parked")),
   ].filter(Boolean);
 }
 
@@ -49,10 +53,10 @@ export class QueuesView {
     this.#table = new Table([
       { title: "name", value: (row) => row.name, cell: (row) => [queueLink(row), " ", pauseMark(row)] },
       { title: "type", isMinor: true, value: kindOf, cell: kindOf },
-      numberColumn("jobs.waiting", "waiting"),
+      numberColumn("jobs.waiting", "waiting", { cell: (row) => count(row, "waiting") }),
       numberColumn("oldestJob", "oldest_age_ms", { isMinor: true, cell: (row) => duration(row.oldest_age_ms) }),
       numberColumn("workers", "workers", { cell: workers }),
-      numberColumn("jobs.delayed", "delayed", { isMinor: true }),
+      numberColumn("jobs.delayed", "delayed", { isMinor: true, cell: (row) => count(row, "delayed") }),
       numberColumn("jobs.retrying", "retrying", { cell: retrying }),
       numberColumn("nextDue", "next_due_ms", { isMinor: true, cell: (row) => second(row.next_due_ms) }),
       numberColumn("jobs.dead", "dead", { cell: dead }),
@@ -112,7 +116,7 @@ export class QueueView {
   async load() {
     this.#queue = await poll(path`/api/queues/${this.#id}`);
     this.#tables ??= { waiting: this.#jobTable("timeTitle.since"), delayed: this.#jobTable("timeTitle.due") };
-    this.#dead.update(this.#queue.dead ?? 0);
+    this.#dead.update(this.#queue);
     this.#search.follow();
     return this.#queue;
   }
@@ -137,16 +141,16 @@ export class QueueView {
       warnings.length > 0 && h("section", { key: "warnings", class: "health" },
         warnings.map((each) => h("p", null, state("warning", wrappable(each))))),
       facts(
-        [t("jobs.waiting"), number(queue.waiting)],
+        [t("jobs.waiting"), count(queue, "waiting")],
         [t("oldestJob"), duration(queue.oldest_age_ms)],
         [t("workers"), workers(queue)],
-        [t("jobs.delayed"), number(queue.delayed)],
+        [t("jobs.delayed"), count(queue, "delayed")],
         [t("jobs.retrying"), retrying(queue)],
         [t("nextDue"), second(queue.next_due_ms)],
         [t("jobs.dead"), dead(queue)],
       ),
       queue.behind_transaction > 0 && h("p", { key: "transaction" }, state("warning", t("behindTransaction", queue.behind_transaction))),
-      queue.may_count_cancelled && h("p", { key: "cancelled" }, state("warning", t("mayCountCancelled"))),
+      queue.upper_bounds.length > 0 && h("p", { key: "bounds", class: "quiet" }, t("upperBounds")),
       h("div", { class: "places" }, facts(
         [t("topics"), topicLinks(queue.topics)],
         [t("queueGroup"), queue.group_type
@@ -166,7 +170,7 @@ export class QueueView {
         h("h2", null, t("schedules")),
         this.#schedules.render(queue.schedules, (row) => row.name)),
       jobs("waiting", queue.oldest_jobs, t("waitingJobsLead")),
-      jobs("delayed", queue.delayed_jobs, t("delayedJobsLead", queue.delayed_jobs.length, queue.delayed)),
+      jobs("delayed", queue.delayed_jobs, t("delayedJobsLead", queue.delayed_jobs.length, queue.delayed, count(queue, "delayed"))),
       queue.members.length > 0 && h("section", { key: "workers" },
         h("h2", null, t("workers")),
         h("ul", { class: "members" }, queue.members.map((member) => h("li", { key: member.member_id },
@@ -231,16 +235,15 @@ export class QueueView {
   }
 
   async #retry(job) {
-    const { was } = await this.#send("retry-job", { id: job.job_id });
-    if (was === "dead") this.#dead.expire();
+    await this.#send("retry-job", { id: job.job_id });
     this.#search.repeat();
     return this.#due(t("jobIsDue", job.task, job.job_id.slice(0, SHORT_ID)));
   }
 
   /** The result of a retry, with the reason if nothing is going to run yet. */
   #due(done) {
-    const { is_paused: isPaused, workers: count } = this.#queue;
-    return { done, warnings: [isPaused && t("waitsForResume"), count === 0 && t("waitsForWorker")].filter(Boolean) };
+    const { is_paused: isPaused, workers: workerCount } = this.#queue;
+    return { done, warnings: [isPaused && t("waitsForResume"), workerCount === 0 && t("waitsForWorker")].filter(Boolean) };
   }
 
   #cancel(job) {
@@ -249,9 +252,9 @@ export class QueueView {
       action: t("job.cancel"),
       refusal: t("keepJob"),
       submit: async () => {
-        await this.#send("cancel-job", { id: job.job_id });
-        this.#search.repeat();
-        return { done: t("jobCancelled", job.task, job.job_id.slice(0, SHORT_ID)) };
+        const { was } = await this.#send("cancel-job", { id: job.job_id }).finally(() => this.#search.repeat());
+        const names = [job.task, job.job_id.slice(0, SHORT_ID)];
+        return was === WAITING_OR_FINISHED ? { warnings: [t("cancelMayBeLate", ...names)] } : { done: t("jobCancelled", ...names) };
       },
     };
   }
@@ -261,7 +264,7 @@ export class QueueView {
     const { counts, deletions, ...plan } = await this.#send("purge", { kind, dry_run: true });
     if (!deletions.length) return { warnings: [t("nothingToPurge")] };
     return {
-      question: t("purgeQuestion", kind, counts[kind]),
+      question: t("purgeQuestion", kind, counts[kind], plan.upper_bounds.includes(kind)),
       notes: [
         plan.retries > 0 && state("warning", t("purgeRetries", plan.retries, this.#queue.may_have_more_retries)),
         t("purgeScope"),
@@ -282,14 +285,19 @@ export class QueueView {
   }
 
   /** The result of a purge, whose question has counted `planned` jobs. */
-  #purged(kind, planned, { counts, may_be_fetched: mayBeFetched }) {
+  #purged(kind, planned, { counts, may_be_fetched: mayBeFetched, upper_bounds: bounds }) {
     const taken = counts[kind] === null ? 0 : planned - counts[kind];
     const needsPause = this.#queue.is_task_queue && !this.#queue.is_paused && kind !== "dead" && (mayBeFetched || taken > 0);
     const warning = [
       taken > 0 && t(`purgeMissed.${kind}`, taken), mayBeFetched && t("purgeCountsFetched"), needsPause && t("purgeNeedsPause"),
     ].filter(Boolean).join(" ");
-    return { done: t("purgeResult", kind, counts[kind], mayBeFetched), warnings: warning ? [warning] : [] };
+    return { done: t("purgeResult", kind, counts[kind], bounds.includes(kind)), warnings: warning ? [warning] : [] };
   }
+}
+
+/** The number of a queue's jobs of one kind, marked if it is only an upper bound. */
+function count(queue, kind) {
+  return queue[kind] && queue.upper_bounds.includes(kind) ? t("atMost", number(queue[kind])) : number(queue[kind]);
 }
 
 function pauseMark(queue) {
@@ -314,12 +322,13 @@ function lastError(job) {
 }
 
 function nextTick(schedule) {
+  if (schedule.is_switched_off) return t("scheduleIsOff");
   const text = second(schedule.next_tick_ms);
   return schedule.is_overdue ? [text, h("div", { class: "overdue" }, state("warning", t("tickNotSent")))] : text;
 }
 
 function dead(queue) {
-  return queue.new_dead > 0 ? state("warning", number(queue.dead)) : number(queue.dead);
+  return queue.new_dead > 0 ? state("warning", count(queue, "dead")) : count(queue, "dead");
 }
 
 function topicLinks(names) {

@@ -1,7 +1,7 @@
 // One topic: records, partitions, groups and configs.
 
 import { actionButton } from "../actions.js";
-import { path, poll, send } from "../api.js";
+import { get, path, poll, send } from "../api.js";
 import { h } from "../dom.js";
 import { number, size, t, time } from "../language.js";
 import { Table, loading, numberColumn, state, wrappable } from "../parts.js";
@@ -111,9 +111,10 @@ export class TopicView {
   async #delete({ topic_id: id, delay_topic: delayTopic }) {
     const url = path`/api/topics/${this.#name}`;
     await send("DELETE", url, { dry_run: true });
+    const groups = (await get(`${url}/groups`)).map((each) => each.group_id);
     return {
       question: t("deleteQuestion", this.#name),
-      notes: [delayTopic && t("deletesDelayed", delayTopic)],
+      notes: [delayTopic && t("deletesDelayed", delayTopic), groups.length > 0 && wrappable(t("deletesOffsets", groups.join(", ")))],
       action: t("delete"),
       submit: async () => {
         await send("DELETE", url, { topic_id: id });

@@ -126,7 +126,7 @@ async def test_each_transaction_needs_a_question(
 ) -> None:
     assert await sent(node, 0) is ErrorCode.NONE
     await end(node, epoch=1)
-    assert await sent(node, 1, epoch=1) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    assert await sent(node, 1, epoch=1) is ErrorCode.NOT_ENOUGH_REPLICAS
     assert await sent(node, 0, epoch=1) is ErrorCode.NONE
     assert len(coordinator.questions) == 2
 
@@ -354,7 +354,9 @@ async def test_a_transaction_must_begin_with_its_first_batch(
     node: ServedNode, coordinator: Coordinator
 ) -> None:
     """Version 2 of the protocol: otherwise a lost first batch would not be noticed."""
-    assert await sent(node, 1) is ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    node.partition("orders").producers.has_forgotten = True
+    errors = [await sent(node, 1) for _ in range(9)]
+    assert errors == [ErrorCode.NOT_ENOUGH_REPLICAS] * 8 + [ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER]
     assert await sent(node, 0) is ErrorCode.NONE
 
 

@@ -30,7 +30,7 @@ from ....support.waiting import until
 from ... import permission_table as table
 from ...clusters import Cluster
 from ...in_process import ServedNode, as_after_kill, batch_of, serving
-from ..other_brokers import OTHER, change, register
+from ..other_brokers import change
 from ..share_member import (
     GROUP,
     ShareMember,
@@ -107,14 +107,6 @@ async def test_invalid_heartbeats_create_no_group(node: ServedNode) -> None:
     assert (await member.heartbeat(member_epoch=3)).error_code == ErrorCode.GROUP_ID_NOT_FOUND
     assert (await describe(node)).error_code == ErrorCode.GROUP_ID_NOT_FOUND
     assert (await delete_offsets(node, "jobs")).error_code == ErrorCode.GROUP_ID_NOT_FOUND
-    register(node, OTHER, features={})
-    for refused in (
-        member.heartbeat("jobs"),
-        describe(node),
-        describe_offsets(node),
-        alter_offsets(node),
-    ):
-        assert (await refused).error_code == ErrorCode.UNSUPPORTED_VERSION
     assert await listed(node) == []
 
 

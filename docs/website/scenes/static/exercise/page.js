@@ -18,6 +18,8 @@ const words = texts[language];
 const file = files[chapter];
 const CODE = `minikafka.${file.name}`;
 const LAST_FAILURE = `${CODE}.last-failure`;
+/** Tells the other frames that a check has begun, whose result replaces theirs. */
+const checks = new BroadcastChannel(CODE);
 
 let worker = null;
 let watchdog = null;
@@ -60,6 +62,7 @@ function edit(text) {
 function check() {
   if (run.isRunning || !canRun) return;
   run = { source: editor.text, claims: [], isRunning: true };
+  checks.postMessage(null);
   startWorker();
   worker.postMessage([chapter, editor.text.toWellFormed(), load(LAST_FAILURE) ?? "", language]);
   update();
@@ -140,6 +143,7 @@ addEventListener("storage", ({ key, newValue }) => {
   stop(run.isRunning ? words.stopped : run.problem);
   if (newValue === file.source) forgetCheck();
 });
+checks.onmessage = forgetCheck;
 document.documentElement.lang = language;
 document.querySelector("label").textContent = file.name;
 fitIntoPage(document.querySelector("main"));
