@@ -75,18 +75,21 @@ class ExpiryWarnings:
             self._network.start_task(partial(self._check, topic))
 
     async def _check(self, topic: str) -> None:
+        age_ms = self._ages_ms[topic]
         try:
             limit_ms = retention_ms(await self._configs_of(topic))
         except KafkaError as error:
             limit_ms = MIN_AGE_MS if error.retriable else math.inf
         else:
-            if self._ages_ms[topic] > limit_ms:
+            if age_ms > limit_ms:
                 log.warning(
                     "topic %r may delete records within minutes, because their timestamp_ms is "
                     "older than its retention.ms=%d: raise that config, or leave timestamp_ms out",
                     *(topic, limit_ms),
                 )
                 limit_ms = math.inf
-        self._ages_ms[topic] = limit_ms
+        greatest_ms, self._ages_ms[topic] = self._ages_ms[topic], limit_ms
         self._pending.discard(topic)
+        if greatest_ms > age_ms:  # The retention may have been raised before that record was sent.
+            self.note(topic, greatest_ms)
         self._finished.fire()

@@ -1,5 +1,6 @@
 """The producer warns of records older than their topic's retention, and refuses seconds."""
 
+import asyncio
 import time
 import uuid
 
@@ -7,6 +8,7 @@ import pytest
 
 from minikafka import ConfigChange, ConfigResource, NewTopic, Producer, sync
 from minikafka.client import producer as producer_module
+from minikafka.client.administration.side_topics import configs_of
 from minikafka.client.copies import CopyProducer
 from minikafka.errors import ErrorCode, KafkaError
 
@@ -58,14 +60,30 @@ def test_a_blocking_script_gets_the_warning_before_it_ends(shared_broker, caplog
     assert sorted(topic for topic, _ in warnings_of(caplog)) == sorted(topics)
 
 
-async def test_a_retention_that_was_raised_meanwhile_counts(shared_broker, admin, caplog):
+@pytest.mark.parametrize("is_late", [False, True], ids=["prompt answer", "late answer"])
+@pytest.mark.parametrize(("days", "count"), [(7, 1), (10, 0)])
+async def test_a_retention_that_was_raised_meanwhile_counts(
+    shared_broker, admin, caplog, monkeypatch, is_late, days, count
+):
     topic = await create(admin, {})
+    answered, released = asyncio.Event(), asyncio.Event()
+
+    async def look_up(*arguments):
+        found = await configs_of(*arguments)
+        answered.set()
+        if is_late:
+            await released.wait()
+        return found
+
+    monkeypatch.setattr(producer_module, "configs_of", look_up)
     async with Producer(**shared_broker.client_options) as producer:
         await producer.send(topic, timestamp_ms=days_ago(1))
-        change = ConfigChange("retention.ms", "-1")
+        await answered.wait()
+        change = ConfigChange("retention.ms", str(days * DAY_MS))
         await admin.incremental_alter_configs({ConfigResource.topic(topic): [change]})
         await producer.send(topic, timestamp_ms=days_ago(8))
-    assert warnings_of(caplog) == []
+        released.set()
+    assert warnings_of(caplog) == [(topic, 7 * DAY_MS)] * count
 
 
 @pytest.mark.parametrize("error", [None, KafkaError.of(ErrorCode.UNSUPPORTED_VERSION)])
