@@ -186,6 +186,17 @@ async def test_assign_commits_the_positions_of_the_previous_partitions(shared_br
         assert await consumer.committed(("assigned-anew", 0)) == 2
 
 
+async def test_assign_commits_also_while_an_earlier_commit_is_running(scripted, group):
+    async with Consumer(bootstrap_servers=scripted.bootstrap_servers, group_id="g") as consumer:
+        consumer.assign([T0])
+        first, second = await anext(consumer.batches(2, DEADLINE_MS))
+        consumer.acknowledge(first)
+        consumer._running.group.begin_auto_commit()
+        consumer.acknowledge(second)
+        consumer.assign([])
+    assert group.commits == [{T0: 1}, {T0: 2}]
+
+
 async def test_a_running_consumer_can_subscribe_to_a_missing_topic(shared_broker):
     async with consumer_of(shared_broker, group_id="later") as consumer:
         consumer.subscribe(["not-yet"])
