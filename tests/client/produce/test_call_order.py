@@ -13,7 +13,11 @@ from minikafka import KafkaError, KafkaTimeout, Producer, sync
 from minikafka.client.delay.steps import delay_topic_of
 from minikafka.client.produce.accumulator import Accumulator
 from minikafka.client.produce.call_order import Place
+from minikafka.protocol.records import iterate
 from minikafka.serializers import json_serializer
+
+from ...transport.scripted_broker import PRODUCE
+from ..cluster import batches_of, produce_with
 
 
 @pytest.fixture
@@ -96,23 +100,26 @@ async def test_a_missing_topic_holds_up_no_other_topic(shared_broker, topic):
     assert numbers_in(shared_broker, topic) == [1]
 
 
-@pytest.mark.broker_process
 @pytest.mark.parametrize("buffer_memory_bytes", [2000, 1 << 20])
 async def test_the_wait_behind_a_long_send_many_does_not_count_for_max_block_ms(
-    shared_broker, topic, buffer_memory_bytes
+    scripted, buffer_memory_bytes
 ):
-    sizes = {"buffer_memory_bytes": buffer_memory_bytes, "batch_size_bytes": 300}
-    async with Producer(**shared_broker.client_options, **sizes, max_block_ms=1500) as producer:
-        await producer.partitions_for(topic)
+    """A broker in another process could stand still for max_block_ms, while the buffer is full."""
+    scripted.handlers[PRODUCE] = produce_with()
+    options = {"buffer_memory_bytes": buffer_memory_bytes, "batch_size_bytes": 300}
+    options["bootstrap_servers"] = scripted.bootstrap_servers
+    async with Producer(**options, max_block_ms=200) as producer:
+        await producer.partitions_for("t")
         loop = asyncio.get_running_loop()
-        end_s = loop.time() + 2
+        end_s = loop.time() + 0.3
         rows = (b"%0100d" % 1 for _ in iter(lambda: loop.time() < end_s, False))
         imported, *_ = await asyncio.gather(
-            producer.send_many(topic, rows),
-            producer.send(topic, b"%01200d" % 2),  # In its turn, it finds the small buffer full.
-            producer.send_many(topic, [b"3"]),
+            producer.send_many("t", rows),
+            producer.send("t", b"%01200d" % 2),  # In its turn, it finds the small buffer full.
+            producer.send_many("t", [b"3"]),
         )
-    assert numbers_in(shared_broker, topic) == [1] * len(imported) + [2, 3]
+    numbers = [int(each.value) for batch in batches_of(scripted) for each in iterate(batch)]
+    assert numbers == [1] * len(imported) + [2, 3]
 
 
 @pytest.mark.broker_process
