@@ -11,6 +11,8 @@ from minikafka import Consumer, NewTopic, sync
 from ..support.waiting import DEADLINE_MS
 
 WARNING = "because the program has not acknowledged"
+NO_TIMER = {"auto_commit_interval_ms": 10**7}
+"""For tests of what is not committed yet: a slow run could outlast the usual interval."""
 
 
 @pytest.fixture

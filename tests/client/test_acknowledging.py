@@ -30,7 +30,7 @@ from minikafka.client.blocking import lending
 from minikafka.client.record import records_in
 
 from ..support.waiting import DEADLINE_MS, DEADLINE_S, block_until, until
-from .orders import WARNING
+from .orders import NO_TIMER, WARNING
 from .orders import new as new
 from .orders import orders as orders
 from .orders import servers as servers
@@ -132,7 +132,7 @@ def test_commits_go_on_while_the_program_works(orders, options):
 
 def test_the_end_of_a_loop_commits_at_once(orders, new, caplog):
     orders.write(9)
-    with new() as consumer:
+    with new(**NO_TIMER) as consumer:
         for batch in consumer.batches(4, DEADLINE_MS, until_end=True):
             assert orders.committed() == {}
             consumer.acknowledge(batch)
@@ -415,7 +415,7 @@ def test_a_transaction_takes_a_batch(orders, new, servers):
 @pytest.mark.parametrize("subscribes_again", [False, True])
 def test_a_transaction_is_refused_and_ends_the_automatic_commits(orders, new, subscribes_again):
     orders.write(2, partitions=1)
-    with new() as consumer:
+    with new(**NO_TIMER) as consumer:
         consumer.acknowledge(consumer.getone())
         with pytest.raises(RuntimeError, match="needs a consumer with enable_auto_commit=False"):
             consumer.group_metadata()

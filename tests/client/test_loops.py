@@ -28,7 +28,7 @@ from minikafka.client.consume import ends
 
 from ..support.waiting import DEADLINE_MS, DEADLINE_S, block_until, until
 from . import orders as fixtures
-from .orders import WARNING
+from .orders import NO_TIMER, WARNING
 from .orders import orders as orders
 from .orders import servers as servers
 
@@ -261,7 +261,7 @@ READS = {
 def test_a_thread_cannot_read_beside_the_loop_of_another(orders, read):
     orders.write(10, partitions=1)
     with (
-        sync.Consumer(orders.name, **orders.options, **KAFKAS_RULE) as consumer,
+        sync.Consumer(orders.name, **orders.options, **KAFKAS_RULE, **NO_TIMER) as consumer,
         ThreadPoolExecutor(1) as pool,
     ):
         for record in consumer:
