@@ -19,6 +19,7 @@ from minikafka.ui.experiments import TOPIC_CONFIGS
 from minikafka.ui.picture import PictureReader, Selection
 from minikafka.ui.server import STATIC
 
+from ..support.waiting import DEADLINE_S
 from .browser import ARGUMENTS, PROGRAM
 from .real_logs import Record
 
@@ -109,7 +110,7 @@ class SimulatedPage:
         page = self._context().new_page()
         page.on("pageerror", lambda error: self.errors.append(error.stack))
         page.clock.install(time=0)
-        page.clock.pause_at(1)
+        page.clock.pause_at(DEADLINE_S)  # The clock runs until this call, and cannot go back.
         page.add_init_script(BRIDGE % (len(self.pages) * IDS_PER_PAGE))
         page.route(URL, lambda route: route.fulfill(path=STATIC / "index.html"))
         page.route(
