@@ -13,6 +13,7 @@ from minikafka.broker.log.trash import Trash
 from minikafka.broker.requests import topic_creation
 from minikafka.testing.directories import new_directory, process_directory
 
+from ..support.waiting import DEADLINE_S
 from .in_process import ServedNode, SetClock, serving
 
 
@@ -52,3 +53,9 @@ async def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator
 def slow_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let the response to EndTxn wait for the markers, however slow the disk is."""
     monkeypatch.setattr("minikafka.broker.transaction.shard.MAX_WAIT_MS", 60_000)
+
+
+@pytest.fixture
+def patient_heartbeats(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the response to a heartbeat wait for its changes, however slow their commit is."""
+    monkeypatch.setattr("minikafka.broker.controller.broker_lifecycle.HEARTBEAT_WAIT_S", DEADLINE_S)

@@ -28,6 +28,8 @@ from ...support.waiting import until
 from ..in_process import SteppedLoop, run_stepped
 from .members import CONFIG, SESSION_S, Cluster
 
+pytestmark = pytest.mark.usefixtures("patient_heartbeats")
+
 
 @pytest.fixture
 def short_closed_session(monkeypatch: pytest.MonkeyPatch) -> None:

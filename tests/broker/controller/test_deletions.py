@@ -28,6 +28,8 @@ from ...support.controllers import creating
 from ...support.waiting import DEADLINE_S, until
 from .members import CONFIG, SESSION_S, Cluster, Member
 
+pytestmark = pytest.mark.usefixtures("patient_heartbeats")
+
 
 @pytest_asyncio.fixture
 async def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Cluster]:

@@ -30,6 +30,8 @@ from ...sim.loop import run_simulated
 from ...support.waiting import DEADLINE_S, until
 from ..controller.members import VOTERS, Cluster, Member
 
+pytestmark = pytest.mark.usefixtures("patient_heartbeats")
+
 CONFIG = BrokerConfig(
     voters=VOTERS, broker_heartbeat_interval_ms=10, broker_session_timeout_ms=600_000
 )
