@@ -66,10 +66,20 @@ def test_a_reset_leaves_the_first_user_and_a_snapshot_has_the_others(kafka: Brok
 
 
 def test_a_client_of_a_restored_user_continues(kafka: Broker | Cluster):
+    def all_nodes_accept_her() -> bool:
+        try:
+            for each in kafka.bootstrap_servers.split(","):
+                with AdminClient(**kafka.client_options | login | {"bootstrap_servers": each}):
+                    pass
+        except AuthenticationFailed:
+            return False
+        return True
+
+    login = {"sasl_plain_username": "alice", "sasl_plain_password": "secret"}
     with AdminClient(**kafka.client_options) as admin:
         admin.set_user("alice", "secret")
+    block_until(all_nodes_accept_her)
     saved = kafka.snapshot()
-    login = {"sasl_plain_username": "alice", "sasl_plain_password": "secret"}
     with AdminClient(**kafka.client_options | login) as alice:
         assert alice.list_topics() == []
         kafka.restore(saved)
