@@ -6,9 +6,9 @@ from collections.abc import Iterator
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from minikafka import NewTopic, sync
+from minikafka import NewTopic
 
-from ..support.agreement import Cluster
+from ..support.agreement import Cluster, create_topics
 from ..support.waiting import DEADLINE_MS
 from .browser import PROGRAM, Ui, double_click, start_ui
 
@@ -126,6 +126,10 @@ def test_a_double_click_in_replication_is_one_change(page, ui):
 
 
 def test_the_main_buttons_and_the_text_of_an_experiment_fit_a_small_projector(page, ui, cluster):
+    def with_one_controller(route) -> None:
+        """Hide the elections, which a busy machine may cause at any time."""
+        route.fulfill(json=route.fetch().json() | {"controller_id": 3})
+
     def check(*selectors: str) -> None:
         for _ in ("en", "ko"):
             for selector in selectors:
@@ -140,10 +144,10 @@ def test_the_main_buttons_and_the_text_of_an_experiment_fit_a_small_projector(pa
     button(page, "Write a record").click()
     check(".controls .main", ".row button", ".experiments dd", ".ledger p")
     # The experiment has a button only if the leader is not the controller.
-    with sync.AdminClient(**cluster.client_options) as admin:
-        controller = admin.describe_quorum().leader_id
-        replicas = [*sorted(cluster.brokers.keys() - {controller}), controller]
-        admin.create_topics([NewTopic("projector", replica_assignments={0: replicas})])
+    create_topics(
+        cluster.bootstrap_servers, NewTopic("projector", replica_assignments={0: [1, 2, 3]})
+    )
+    page.route("**/api/cluster", with_one_controller)
     ui.go(page, "live/projector/0")
     page.get_by_text("A follower falls behind").click()
     check(".experiments dd button", ".experiments dd")
