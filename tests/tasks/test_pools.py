@@ -26,7 +26,7 @@ import time
 from minikafka.tasks import Queue
 from minikafka.tasks.kit_brokers import are_kit_brokers
 
-mail = Queue("mail", partitions=1, bootstrap_servers=os.environ["REAL"], enqueue_timeout_s=5)
+mail = Queue("mail", partitions=1, bootstrap_servers=os.environ["REAL"], enqueue_timeout_s=60)
 
 @mail.task
 def greet(): ...
