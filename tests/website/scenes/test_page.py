@@ -437,7 +437,9 @@ def test_all_scripts_of_raft_open_from_their_table(site, path, link):
     page = site.open(path)
     page.get_by_role("link", name=link).click()
     expect(page.get_by_role("cell", name="begin@2")).to_be_visible()
-    urls = page.locator("article td a").evaluate_all("(all) => all.map((each) => each.href)")
+    links = page.locator("article td a")
+    expect(links).to_have_count(15)  # The browser may not have parsed the whole table yet.
+    urls = links.evaluate_all("(all) => all.map((each) => each.href)")
     assert [page.request.get(url).status for url in urls] == [200] * 15
 
 
