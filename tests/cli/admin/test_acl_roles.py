@@ -28,6 +28,9 @@ pytestmark = pytest.mark.slow
 
 APP = {"sasl.username": "app", "sasl.password": "secret"}
 
+DENIAL = re.compile(r"to allow it: .* --operation (.*?)(?: \(repeated .*)?$", re.MULTILINE)
+"""An operation that a node has refused; an earlier test may have caused the same refusal."""
+
 
 @pytest.fixture(scope="module")
 def secured() -> Iterator[Broker]:
@@ -113,7 +116,7 @@ def test_the_worker_role_lets_a_share_worker_set_up_its_group_and_dead_letters(s
         group = ConfigResource.group("mailer")
         configs = admin.describe_configs([group])[group]
     assert configs["errors.deadletterqueue.topic.name"].value == "dlq.mailer"
-    denials = re.findall(r"to allow it: .* --operation (.*)", secured.log.removeprefix(log_before))
+    denials = DENIAL.findall(secured.log.removeprefix(log_before))
     assert set(denials) <= {"describe-configs --cluster"}  # for a prefix other than "dlq."
 
 
@@ -223,7 +226,7 @@ def test_the_roles_of_a_task_queue_cover_enqueueing_retries_and_dead_letters(
 
     log_before = secured.log
     asyncio.run(work())
-    denials = re.findall(r"to allow it: .* --operation (.*)", secured.log.removeprefix(log_before))
+    denials = DENIAL.findall(secured.log.removeprefix(log_before))
     assert set(denials) <= {"describe-configs --cluster"}
     assert minikafka("acl", "delete", "--user=app", "--all").status == 0
     with_role("--operator")
