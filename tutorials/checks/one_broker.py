@@ -50,11 +50,14 @@ def frames_are_read(broker: ReaderBroker) -> None:
     """Requests can arrive in pieces, and several at once."""
     with Connection(broker) as connection:
         frame = connection.frame(ApiVersionsRequest())
-        for piece in (frame[:2], frame[2:6], frame[6:] + frame):
-            connection.send_bytes(piece)
-            broker.ask(ApiVersionsRequest())  # The broker has time to read the piece alone.
+        hint = "Read exactly four bytes, and then as many as they say."
+        connection.send_bytes(frame[:2])
+        broker.ask(ApiVersionsRequest())  # The broker has time to read the piece alone.
+        connection.send_bytes(frame[2:] + frame[:6])
+        connection.receive(hint)  # So the broker has read the next request's start without its end.
+        connection.send_bytes(frame[6:] + frame)
         for _ in range(2):
-            connection.receive("Read exactly four bytes, and then as many as they say.")
+            connection.receive(hint)
         connection.send_bytes(len(frame).to_bytes(4) + frame[4:])  # Four bytes are missing.
         expect(
             not connection.is_answered_after_its_end(),
