@@ -33,6 +33,7 @@ execute_from_command_line()
     "settings.py": """
 INSTALLED_APPS = ["django_tasks", "minikafka.django_backend", "billing"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "db"}}
+DATABASES["default"]["OPTIONS"] = {"transaction_mode": "IMMEDIATE"}
 TASKS = {"default": {"BACKEND": "minikafka.django_backend.backend.KafkaBackend"}}
 """
     + BLOCK.search(section("Settings", DJANGO))[3],
