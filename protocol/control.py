@@ -630,7 +630,10 @@ class ReservedProducerIds:
 
 @dataclass(frozen=True, slots=True)
 class AutoCreateTopics:
-    """Create missing topics that clients use; sent only if the broker may create topics."""
+    """Create missing topics that clients use; sent only if the broker may create topics.
+
+    Without names, it asks only for the offset up to which the metadata is committed.
+    """
 
     names: tuple[str, ...]
 

@@ -2,6 +2,7 @@
 
 controller         executes commands and applies committed records, on every node
 broker_lifecycle   serves the brokers, on the active controller
+catching_up        lets a node wait for all metadata that the active controller has committed
 
 command            what a command returns; the commands are in
   topics           create, extend and delete topics; placement of replicas

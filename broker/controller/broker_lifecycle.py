@@ -278,6 +278,8 @@ class BrokerLifecycle:
 
     async def _create_topics(self, request: AutoCreateTopics, connection: Any) -> Any:
         del connection
+        if not request.names and not self._controller.quorum.is_confirmed:
+            return _refusal(ErrorCode.NOT_CONTROLLER)  # A successor may have committed more.
         refused: list[Refused] = []
         for name in request.names:
             response = await self._create_topic(name)

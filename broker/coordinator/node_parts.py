@@ -30,7 +30,9 @@ class NodeParts:
 
     config: BrokerConfig
     image: Image
-    """The cluster's metadata, which is always up to date."""
+    """The cluster's metadata, as far as this node has applied it."""
+    catch_up: Callable[[], Awaitable[bool]]
+    """Waits until `image` has all committed changes; see `controller/catching_up.py`."""
     group_config: Callable[[str], GroupConfig]
     """Returns the current options of a group by its id."""
     replicas: ReplicaManager

@@ -40,6 +40,7 @@ from ...transport.connector import Connector
 from ..config.broker import BrokerConfig
 from ..config.options import ConfigError
 from ..controller.brokers import register_broker
+from ..controller.catching_up import CatchingUp
 from ..controller.cluster_log import RULES, ClusterLog
 from ..controller.command import LongCommand
 from ..controller.controller import Controller
@@ -348,6 +349,7 @@ class Parts:
             connector=self.connector,
             config=self.config,
             image=self.controller.image,
+            catch_up=CatchingUp(self.controller).catch_up,
             group_config=self.live.of_group,
             replicas=self.replicas,
             confirmations=self.confirmations,

@@ -461,6 +461,10 @@ class SharePartition:
             return state
         self._state_epoch, partition = state.state_epoch, self.partition
         is_new = state.start_offset == NO_OFFSET
+        if is_new:  # With an outdated `share.auto.offset.reset`, the group would skip records.
+            if not await self._parts.catch_up():
+                return ErrorCode.COORDINATOR_NOT_AVAILABLE
+            self._config = self._parts.group_config(self.key.group_id)
         while is_new and self.is_current and not partition.is_high_watermark_known:
             await asyncio.sleep(HIGH_WATERMARK_POLL_S)
         if not self.is_current:
