@@ -3,13 +3,22 @@
 import asyncio
 import logging
 from itertools import pairwise
-from unittest.mock import patch
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
-from minikafka import AdminClient, Consumer, NewTopic, Producer, ShareConsumer, TopicPartition
+from minikafka import (
+    AdminClient,
+    ConfigChange,
+    ConfigResource,
+    Consumer,
+    NewTopic,
+    Producer,
+    ShareConsumer,
+    TopicPartition,
+)
 from minikafka.broker.controller.brokers import CLOSED_SESSION_MS
-from minikafka.broker.controller.catching_up import PAUSE_S
+from minikafka.broker.controller.catching_up import PAUSE_S, CatchingUp
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from minikafka.broker.metadata.records import ProducerIdsReserved
 from minikafka.broker.peers.brokers import USUAL_TIMEOUT_MS
@@ -18,7 +27,7 @@ from minikafka.broker.raft.messages import EpochAndOffset, RaftFetchRequest, Vot
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import SharePartitionKey, ShareState
 from minikafka.cli.majority import _lost_majority
-from minikafka.protocol.control import AutoCreateTopics, Refused, ReserveProducerIds
+from minikafka.protocol.control import AutoCreateTopics, Done, Refused, ReserveProducerIds
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import Connector
 
@@ -326,6 +335,68 @@ def test_a_controller_that_may_have_a_successor_does_not_count_as_caught_up():
             assert not await first.process.create_task(parts.catch_up())
 
     assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_a_controller_that_may_have_a_successor_still_tries_to_create_a_topic(world):
+    first = world.controller
+    controller = controller_of(first)
+    with patch.object(type(controller.quorum), "is_confirmed", False):
+        await first.process.create_task(controller.send_request(AutoCreateTopics(("t",)), 1000))
+    assert "t" in controller.image.topics
+
+
+@played
+async def test_a_node_that_lacks_only_the_last_record_has_not_caught_up(world):
+    follower = world.others(world.controller)[0]
+    controller, parts = controller_of(follower), parts_of(follower.node).coordinators.parts
+    apply_batch = controller._apply_batch
+
+    async def apply_late(epoch, records):
+        await asyncio.sleep(5)
+        await apply_batch(epoch, records)
+
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        change = ConfigChange("share.auto.offset.reset", "earliest")
+        # The first config of any group takes two records.
+        await admin.incremental_alter_configs({ConfigResource.group("earlier"): [change]})
+        await follower.process.create_task(parts.catch_up())
+        controller._apply_batch = apply_late
+        await admin.incremental_alter_configs({ConfigResource.group("g"): [change]})
+    assert controller.committed_offset == controller_of(world.controller).committed_offset - 1
+    assert await follower.process.create_task(parts.catch_up())
+    assert parts.group_config("g").share_auto_offset_reset == "earliest"
+
+
+def catching_up_with(send_request):
+    return CatchingUp(AsyncMock(send_request=send_request)).catch_up
+
+
+@played
+async def test_the_callers_that_share_a_request_to_the_controller_share_its_failure(world):
+    async def stay_silent(request, timeout_ms):
+        await asyncio.Event().wait()
+
+    catch_up = catching_up_with(stay_silent)
+    assert await asyncio.gather(catch_up(), catch_up(), catch_up()) == [False] * 3
+
+
+@played
+async def test_a_cancelled_request_to_the_controller_answers_no_other_caller(world):
+    requests = asyncio.Queue()
+
+    async def send_request(request, timeout_ms):
+        requests.put_nowait(answer := asyncio.get_running_loop().create_future())
+        return await answer
+
+    catch_up = catching_up_with(send_request)
+    first, second, third = (asyncio.create_task(catch_up()) for _ in range(3))
+    (await requests.get()).set_result(Done(1))
+    await requests.get()
+    second.cancel()
+    async with asyncio.timeout(1):
+        (await requests.get()).set_result(Refused("NOT_CONTROLLER", ""))
+    assert (await first, await third) == (True, False)
 
 
 @pytest.mark.parametrize("operation", ["read", "write"])

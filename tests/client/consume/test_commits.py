@@ -76,6 +76,18 @@ async def test_a_background_commit_never_overwrites_a_later_one(scripted, group)
         assert group.committed == {T0: 9, T1: 5}
 
 
+async def test_close_cancels_all_commits_in_the_background(scripted, group):
+    scripted.handlers[OFFSET_COMMIT] = lambda _: SILENCE
+    async with commits_at(scripted) as (commits, _):
+        commits.begin_auto_commit(DEADLINE_MS)
+        earlier = commits._background
+        commits.begin_auto_commit(DEADLINE_MS, is_last=True)
+        await until(commits._lock.locked)
+        commits.close()
+        await asyncio.wait([commits._background])
+        assert earlier.cancelling()
+
+
 async def test_auto_commit_skips_committed_positions(scripted, group):
     async with commits_at(scripted) as (commits, subscription):
         await commits.commit_quietly(DEADLINE_MS)

@@ -197,6 +197,18 @@ async def test_assign_commits_also_while_an_earlier_commit_is_running(scripted, 
     assert group.commits == [{T0: 1}, {T0: 2}]
 
 
+async def test_an_assign_that_gives_up_nothing_queues_no_commit(scripted, group):
+    async with Consumer(bootstrap_servers=scripted.bootstrap_servers, group_id="g") as consumer:
+        consumer.assign([T0])
+        first, *others = await anext(consumer.batches(3, DEADLINE_MS))
+        consumer.acknowledge(first)
+        consumer._running.group.begin_auto_commit()
+        for record in others:
+            consumer.acknowledge(record)
+            consumer.assign([T0])
+    assert group.commits == [{T0: 1}, {T0: 3}]
+
+
 async def test_a_running_consumer_can_subscribe_to_a_missing_topic(shared_broker):
     async with consumer_of(shared_broker, group_id="later") as consumer:
         consumer.subscribe(["not-yet"])

@@ -107,6 +107,22 @@ async def test_only_an_old_record_causes_a_look_up_and_a_refused_one_is_silent(
     assert (asked, warnings_of(caplog)) == ([old], [])
 
 
+async def test_a_look_up_that_fails_is_not_repeated_without_another_record(
+    shared_broker, admin, monkeypatch
+):
+    asked = []
+
+    async def fail(network, topics, timeout_ms):
+        asked.extend(topics)
+        raise KafkaError.of(ErrorCode.REQUEST_TIMED_OUT)
+
+    monkeypatch.setattr(producer_module, "configs_of", fail)
+    topic = await create(admin, {})
+    async with Producer(**shared_broker.client_options) as producer:
+        await producer.send_and_wait(topic, timestamp_ms=days_ago(8))
+    assert asked == [topic]
+
+
 async def test_a_timestamp_in_seconds_is_refused(shared_broker, admin):
     topic, options = await create(admin, {}), shared_broker.client_options
     async with Producer(**options) as producer:
