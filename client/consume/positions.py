@@ -88,6 +88,8 @@ class Positions:
         """The partitions whose positions belong to an earlier topic with the same name."""
         self.first_assignment = FirstAssignment()
         self.unread = UnreadPartitions()
+        self.wait_for_commits: Callable[[], Awaitable[None]] | None = None
+        """Waits for this consumer's commits that a lookup must not overtake."""
         self._member: ConsumerMember | None = None
         self._on_found: Callable[[], None] = lambda: None
         self._worker_starts: dict[TopicPartition, tuple[bytes, OffsetAndMetadata]] = {}
@@ -354,6 +356,8 @@ class Positions:
         """Set positions to the offsets that the group has committed; reset the others."""
         if self._coordinator is None:
             return
+        if self.wait_for_commits is not None:
+            await self.wait_for_commits()
         names = [state.name for state, _ in asked]
         timeout_ms = self._network.settings.request_timeout_ms
         new_ids = {

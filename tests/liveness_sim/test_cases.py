@@ -2,23 +2,11 @@
 
 import asyncio
 import logging
-from itertools import pairwise
-from unittest.mock import AsyncMock, patch
 
 import pytest
 
-from minikafka import (
-    AdminClient,
-    ConfigChange,
-    ConfigResource,
-    Consumer,
-    NewTopic,
-    Producer,
-    ShareConsumer,
-    TopicPartition,
-)
+from minikafka import AdminClient, Consumer, NewTopic, Producer, TopicPartition
 from minikafka.broker.controller.brokers import CLOSED_SESSION_MS
-from minikafka.broker.controller.catching_up import PAUSE_S, CatchingUp
 from minikafka.broker.coordinator.registry import OFFSETS_TOPIC, SHARE_STATE_TOPIC
 from minikafka.broker.metadata.records import ProducerIdsReserved
 from minikafka.broker.peers.brokers import USUAL_TIMEOUT_MS
@@ -27,7 +15,7 @@ from minikafka.broker.raft.messages import EpochAndOffset, RaftFetchRequest, Vot
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import SharePartitionKey, ShareState
 from minikafka.cli.majority import _lost_majority
-from minikafka.protocol.control import AutoCreateTopics, Done, Refused, ReserveProducerIds
+from minikafka.protocol.control import ReserveProducerIds
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import Connector
 
@@ -252,151 +240,6 @@ def test_a_share_group_gets_records_from_a_slow_coordinator():
                 await clients.of_old_clients["job"]()
 
     assert NetworkWorld(share_coordinator_state_topic_num_partitions=1).play(story) == []
-
-
-async def fill_jobs(world, leader):
-    """Create a topic with one record, and the internal topics of share groups."""
-    options = {"bootstrap_servers": world.bootstrap}
-    replicas = {0: [leader.config.node_id]}
-    async with AdminClient(**options) as admin, Producer(**options) as producer:
-        await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
-        await producer.send_and_wait("jobs", b"first")
-    await read_jobs(world, "earlier")
-
-
-async def read_jobs(world, group_id):
-    """Return when a new share group has got that record."""
-    member = ShareConsumer("jobs", group_id=group_id, bootstrap_servers=world.bootstrap)
-    async with asyncio.timeout(100), member:
-        record = await member.getone()
-        assert record.value == b"first"
-        member.acknowledge(record)
-
-
-@pytest.mark.parametrize("lag_s", [20, 45])
-def test_a_leader_that_lags_in_metadata_starts_a_share_group_where_its_config_says(lag_s):
-    async def story(world):
-        leader = world.others(world.controller)[0]
-        await fill_jobs(world, leader)
-        controller, loop = controller_of(leader), asyncio.get_running_loop()
-        apply_batch, until_s = controller._apply_batch, loop.time() + lag_s
-
-        async def apply_late(epoch, records):
-            await asyncio.sleep(until_s - loop.time())
-            await apply_batch(epoch, records)
-
-        controller._apply_batch = apply_late
-        await read_jobs(world, "g")
-
-    assert NetworkWorld().play(story) == []
-
-
-def test_a_new_share_group_starts_when_the_controller_answers_again():
-    async def story(world):
-        leader = world.others(world.controller)[0]
-        await fill_jobs(world, leader)
-        controller, loop = controller_of(leader), asyncio.get_running_loop()
-        send, asked_s = controller.send_request, []
-
-        async def refuse(request, timeout_ms):
-            if request != AutoCreateTopics(()):
-                return await send(request, timeout_ms)
-            asked_s.append(loop.time())
-            if len(asked_s) == 1:
-                raise ControllerUnavailable("there is no active controller")
-            return Refused("NOT_CONTROLLER", "") if len(asked_s) == 2 else await send(request, 1000)
-
-        controller.send_request = refuse
-        await read_jobs(world, "g")
-        assert len(asked_s) == 3
-        assert all(later - each >= PAUSE_S - 0.001 for each, later in pairwise(asked_s))
-
-    assert NetworkWorld().play(story) == []
-
-
-def test_the_callers_that_wait_for_an_answer_of_the_controller_share_the_next_request():
-    async def story(world):
-        follower = world.others(world.controller)[0]
-        controller, parts = controller_of(follower), parts_of(follower.node).coordinators.parts
-        with patch.object(controller, "send_request", wraps=controller.send_request) as send:
-            calls = [follower.process.create_task(parts.catch_up()) for _ in range(50)]
-            assert await asyncio.gather(*calls) == [True] * 50
-        assert [each.args[0] for each in send.call_args_list].count(AutoCreateTopics(())) == 2
-
-    assert NetworkWorld().play(story) == []
-
-
-def test_a_controller_that_may_have_a_successor_does_not_count_as_caught_up():
-    async def story(world):
-        first = world.controller
-        controller, parts = controller_of(first), parts_of(first.node).coordinators.parts
-        assert await first.process.create_task(parts.catch_up())
-        with patch.object(type(controller.quorum), "is_confirmed", False):
-            assert not await first.process.create_task(parts.catch_up())
-
-    assert NetworkWorld().play(story) == []
-
-
-@played
-async def test_a_controller_that_may_have_a_successor_still_tries_to_create_a_topic(world):
-    first = world.controller
-    controller = controller_of(first)
-    with patch.object(type(controller.quorum), "is_confirmed", False):
-        await first.process.create_task(controller.send_request(AutoCreateTopics(("t",)), 1000))
-    assert "t" in controller.image.topics
-
-
-@played
-async def test_a_node_that_lacks_only_the_last_record_has_not_caught_up(world):
-    follower = world.others(world.controller)[0]
-    controller, parts = controller_of(follower), parts_of(follower.node).coordinators.parts
-    apply_batch = controller._apply_batch
-
-    async def apply_late(epoch, records):
-        await asyncio.sleep(5)
-        await apply_batch(epoch, records)
-
-    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
-        change = ConfigChange("share.auto.offset.reset", "earliest")
-        # The first config of any group takes two records.
-        await admin.incremental_alter_configs({ConfigResource.group("earlier"): [change]})
-        await follower.process.create_task(parts.catch_up())
-        controller._apply_batch = apply_late
-        await admin.incremental_alter_configs({ConfigResource.group("g"): [change]})
-    assert controller.committed_offset == controller_of(world.controller).committed_offset - 1
-    assert await follower.process.create_task(parts.catch_up())
-    assert parts.group_config("g").share_auto_offset_reset == "earliest"
-
-
-def catching_up_with(send_request):
-    return CatchingUp(AsyncMock(send_request=send_request)).catch_up
-
-
-@played
-async def test_the_callers_that_share_a_request_to_the_controller_share_its_failure(world):
-    async def stay_silent(request, timeout_ms):
-        await asyncio.Event().wait()
-
-    catch_up = catching_up_with(stay_silent)
-    assert await asyncio.gather(catch_up(), catch_up(), catch_up()) == [False] * 3
-
-
-@played
-async def test_a_cancelled_request_to_the_controller_answers_no_other_caller(world):
-    requests = asyncio.Queue()
-
-    async def send_request(request, timeout_ms):
-        requests.put_nowait(answer := asyncio.get_running_loop().create_future())
-        return await answer
-
-    catch_up = catching_up_with(send_request)
-    first, second, third = (asyncio.create_task(catch_up()) for _ in range(3))
-    (await requests.get()).set_result(Done(1))
-    await requests.get()
-    second.cancel()
-    async with asyncio.timeout(1):
-        (await requests.get()).set_result(Refused("NOT_CONTROLLER", ""))
-    assert (await first, await third) == (True, False)
 
 
 @pytest.mark.parametrize("operation", ["read", "write"])

@@ -197,6 +197,18 @@ async def test_assign_commits_also_while_an_earlier_commit_is_running(scripted, 
     assert group.commits == [{T0: 1}, {T0: 2}]
 
 
+async def test_a_partition_that_is_assigned_again_continues_after_its_last_commit(scripted, group):
+    async with Consumer(bootstrap_servers=scripted.bootstrap_servers, group_id="g") as consumer:
+        consumer.assign([T0])
+        first, second = await anext(consumer.batches(2, DEADLINE_MS))
+        consumer.acknowledge(first)
+        consumer._running.group.begin_auto_commit()
+        consumer.acknowledge(second)
+        consumer.assign([])
+        consumer.assign([T0])
+        assert await consumer.position(T0) == 2
+
+
 async def test_an_assign_that_gives_up_nothing_queues_no_commit(scripted, group):
     async with Consumer(bootstrap_servers=scripted.bootstrap_servers, group_id="g") as consumer:
         consumer.assign([T0])
