@@ -301,8 +301,9 @@ class Parts:
             max_lag_ms=config.replica_lag_time_max_ms,
             topic_names=controller.image.topic_names,
         )
+        self._catch_up = CatchingUp(controller).catch_up
         self.housekeeping = Housekeeping(
-            lambda: live.config, files, replicas, store, self._node.expiration_clock
+            lambda: live.config, files, replicas, store, self._node.expiration_clock, self._catch_up
         )
         self.housekeeping.verify_node = self._verify_own_files
         self.confirmations = self._new_confirmations()
@@ -349,7 +350,7 @@ class Parts:
             connector=self.connector,
             config=self.config,
             image=self.controller.image,
-            catch_up=CatchingUp(self.controller).catch_up,
+            catch_up=self._catch_up,
             group_config=self.live.of_group,
             replicas=self.replicas,
             confirmations=self.confirmations,

@@ -11,6 +11,10 @@
 Age and size count only on the leader of a partition: see `deleting`. The new log start is stored
 before the segments below it are deleted, so a start can tell that from the loss of a file.
 
+A client may raise the retention and then write old records. So each check first catches up with
+the controller, and leaves alone what is written meanwhile. If that fails, it deletes only records
+that the previous check has seen: it cannot stop, because the cause may be a full disk.
+
 Segments are deleted one by one, with a flush in between, during which the event loop can do other
 work. A response that is being sent keeps the segment's file open, so its bytes remain available.
 Therefore files are removed at once, while Kafka keeps them for `file.delete.delay.ms`.
@@ -56,6 +60,8 @@ FIRST_PASS_MS = 1000
 """Time from the node's start to its first background scan of the logs for damage."""
 FIRST_CHECK_MS = 30_000
 """Time from the start to the first check of retention: soon, but not while the node starts."""
+CATCH_UP_S = 30.0
+"""Maximum time for which a check of retention waits for the newest configs."""
 WATCH_INTERVAL_S = 1.0
 """How often to look for jumps of the wall clock. The checks of retention are too rare for that: the
 clock could jump back and forward again between two of them."""
@@ -66,6 +72,8 @@ log = logging.getLogger("minikafka.housekeeping")
 
 type _Expired = dict[Partition, set[int]]
 """The base offsets of the segments that one check of retention has found expired."""
+type _Ends = dict[Partition, int]
+"""The log end offsets at the start of one check of retention."""
 
 
 class Housekeeping:
@@ -78,12 +86,15 @@ class Housekeeping:
         replicas: ReplicaManager,
         store: PartitionStore,
         clock: ExpirationClock,
+        catch_up: Callable[[], Awaitable[bool]],
     ) -> None:
         self._config_now = config_now
         self._files = files
         self._replicas = replicas
         self._store = store
         self._clock = clock
+        self._catch_up = catch_up
+        self._ends: _Ends = {}
         self._compactor: Compactor | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self._future_warnings = LogLimit(WARNING_INTERVAL_S)
@@ -130,8 +141,9 @@ class Housekeeping:
         """Delete the segments that retention no longer keeps, in all partitions."""
         partitions = list(self._replicas.partitions.values())
         expired: _Expired = {}
+        ends = await self._ends_with_known_configs(partitions)
         try:
-            await self._for_each(partitions, partial(self._apply_retention, expired))
+            await self._for_each(partitions, partial(self._apply_retention, expired, ends))
             await self._save_starts(partitions)  # One write instead of one for each partition.
             await self._for_each(partitions, partial(self._delete_below_start, expired))
             if self._future_warnings.is_due(self._clock.wall.steady_s()):
@@ -140,6 +152,15 @@ class Housekeeping:
             self._replicas.on_failure(error)
         except StorageError as error:
             log.error("retention cannot delete old segments: %s", error)
+
+    async def _ends_with_known_configs(self, partitions: Sequence[Partition]) -> _Ends:
+        """Return the offsets below which retention may delete records."""
+        ends = {each: each.log.log_end_offset for each in partitions}
+        earlier, self._ends = self._ends, ends
+        with suppress(TimeoutError):
+            async with asyncio.timeout(CATCH_UP_S):
+                return ends if await self._catch_up() else earlier
+        return earlier
 
     async def _save_starts(self, partitions: Sequence[Partition]) -> None:
         with suppress(DiskFull):  # `PartitionStore.before_deletion` does without the space.
@@ -201,13 +222,14 @@ class Housekeeping:
             await self.delete_old_segments()
             await asyncio.sleep(interval_ms / 1000)
 
-    async def _apply_retention(self, found: _Expired, partition: Partition) -> None:
+    async def _apply_retention(self, found: _Expired, ends: _Ends, partition: Partition) -> None:
         """Move the start of a leader's log past the segments that are too old or too many."""
         expired = self._expired_segments(partition)
         if unchecked := [each for each in expired if not (each.is_verified or each.holes)]:
             await self.verifier.verify_now(partition, unchecked)  # A time index may be wrong.
             expired = self._expired_segments(partition)
         expired = list(takewhile(lambda each: each.is_verified or each.holes, expired))
+        expired = [each for each in expired if each.next_offset <= ends.get(partition, 0)]
         while expired and expired[-1].holes:
             expired.pop()  # The age of a hole is unknown, so it expires with the next segment.
         if expired:

@@ -456,15 +456,18 @@ class SharePartition:
         return await self._host.persister.write(self.key, *epochs, window.start_offset, changes)
 
     async def _load(self) -> ErrorCode:
-        state = await self._read()
+        partition, end_offset = self.partition, self.partition.log.log_end_offset
+        last = await self._host.persister.summarize(self.key)
+        if isinstance(last, ErrorCode):
+            return last
+        is_first = last.leader_epoch == NO_EPOCH or last.start_offset == NO_OFFSET
+        if is_first and not await self._learn_configs():
+            return ErrorCode.FENCED_LEADER_EPOCH
+        state = await self._read(last.leader_epoch)
         if isinstance(state, ErrorCode):
             return state
-        self._state_epoch, partition = state.state_epoch, self.partition
+        self._state_epoch = state.state_epoch
         is_new = state.start_offset == NO_OFFSET
-        if is_new:  # With an outdated `share.auto.offset.reset`, the group would skip records.
-            if not await self._parts.catch_up():
-                return ErrorCode.COORDINATOR_NOT_AVAILABLE
-            self._config = self._parts.group_config(self.key.group_id)
         while is_new and self.is_current and not partition.is_high_watermark_known:
             await asyncio.sleep(HIGH_WATERMARK_POLL_S)
         if not self.is_current:
@@ -474,6 +477,7 @@ class SharePartition:
             start_offset = await self._find_first_offset()
             if start_offset is None:
                 return ErrorCode.FENCED_LEADER_EPOCH
+            start_offset = min(start_offset, end_offset)  # Later records came after the fetch.
         window = Window(start_offset, state.batches, self._limits(), self.counters)
         # Otherwise the next leader would choose a later start, and skip unfinished records.
         if is_new and (error := await self._write(window)):
@@ -487,6 +491,17 @@ class SharePartition:
         else:
             events.loaded(group_id, partition, start_offset, self._leader_epoch)
         return ErrorCode.NONE
+
+    async def _learn_configs(self) -> bool:
+        """Wait for the configs that a new group has just got; False if the leader epoch ends.
+
+        With the defaults, the group would skip records, get aborted ones, or have no dead letters.
+        """
+        while self.is_current:
+            if await self._parts.catch_up():
+                self._config = self._parts.group_config(self.key.group_id)
+                return self.is_current
+        return False
 
     def _reserve(self, window: Window, duration_ms: int) -> None:
         """Keep the present records for the members that may have had them, once in an epoch."""
@@ -513,28 +528,24 @@ class SharePartition:
             await asyncio.sleep(0)
         return None
 
-    async def _read(self) -> ShareState | ErrorCode:
+    async def _read(self, stored_epoch: int) -> ShareState | ErrorCode:
         """Return the stored state, after a reset if it is about records that the log has lost.
 
         That can happen in an unclean election, or in a power failure. The group would skip the new
-        records at these offsets.
+        records at these offsets. `stored_epoch` is the leader epoch that the state has so far.
         """
         partition, common_end = self.partition, NO_OFFSET
         # A sole replica needs no election after a crash. It only begins a new leader epoch.
         is_sole = len(partition.replicas) == 1
         lossy_epoch = self._leader_epoch if is_sole else partition.elections.lossy_epoch
-        if lossy_epoch > 0:
-            last = await self._host.persister.summarize(self.key)
-            if isinstance(last, ErrorCode):
-                return last
-            if NO_EPOCH < last.leader_epoch < lossy_epoch:
-                log_end_offset = partition.log.log_end_offset
-                _, common_end = partition.epochs.end_offset_for(last.leader_epoch, log_end_offset)
-                # A read stores its leader epoch, and only the old one shows that records are lost.
-                # So the state keeps that until it is corrected, in case the reset fails.
-                state = await self._read_below(common_end, last.leader_epoch)
-                if isinstance(state, ErrorCode) or not self.is_current:
-                    return state
+        if NO_EPOCH < stored_epoch < lossy_epoch:
+            log_end_offset = partition.log.log_end_offset
+            _, common_end = partition.epochs.end_offset_for(stored_epoch, log_end_offset)
+            # A read stores its leader epoch, and only the old one shows that records are lost.
+            # So the state keeps that until it is corrected, in case the reset fails.
+            state = await self._read_below(common_end, stored_epoch)
+            if isinstance(state, ErrorCode) or not self.is_current:
+                return state
         return await self._read_below(common_end, self._leader_epoch)
 
     async def _read_below(self, common_end: int, leader_epoch: int) -> ShareState | ErrorCode:

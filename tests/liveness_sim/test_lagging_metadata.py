@@ -1,0 +1,299 @@
+"""A leader whose metadata is old loses no record because of an outdated config."""
+
+import asyncio
+from contextlib import suppress
+from itertools import count, pairwise
+from unittest.mock import AsyncMock, patch
+
+import pytest
+
+from minikafka import (
+    AdminClient,
+    ConfigChange,
+    ConfigResource,
+    NewTopic,
+    Producer,
+    ShareConsumer,
+    TopicPartition,
+)
+from minikafka.broker.controller.catching_up import PAUSE_S, CatchingUp
+from minikafka.broker.raft.link import ControllerUnavailable
+from minikafka.protocol.control import AutoCreateTopics, Done, Refused
+
+from ..support.parts import parts_of
+from .cluster import NetworkWorld, played
+
+MONTH_MS = 30 * 86_400_000
+
+
+def controller_of(machine):
+    return parts_of(machine.node).controller
+
+
+def delay_metadata(world, machine, lag_s):
+    """Let a node apply each record this long after the active controller."""
+    controller, loop = controller_of(machine), asyncio.get_running_loop()
+    apply_batch, committed_s = controller._apply_batch, {}
+
+    async def apply_late(epoch, records):
+        since_s = committed_s.get(records[-1].offset, loop.time())
+        await asyncio.sleep(since_s + lag_s - loop.time())
+        await apply_batch(epoch, records)
+
+    listeners = controller_of(world.controller).listeners
+    listeners.append(lambda _, offset: committed_s.setdefault(offset, loop.time()))
+    controller._apply_batch = apply_late
+
+
+async def configure(world, resource, name, value):
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        await admin.incremental_alter_configs({resource: [ConfigChange(name, value)]})
+
+
+async def values_within(member, seconds):
+    values = []
+    with suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            async for record in member:
+                values.append(record.value)
+                member.acknowledge(record)
+    return values
+
+
+def log_of(machine, topic):
+    return parts_of(machine.node).replicas.find(topic, 0).log
+
+
+async def fill_jobs(world, leader):
+    """Create a topic with one record, and the internal topics of share groups."""
+    options = {"bootstrap_servers": world.bootstrap}
+    replicas = {0: [leader.config.node_id]}
+    async with AdminClient(**options) as admin, Producer(**options) as producer:
+        await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
+        await producer.send_and_wait("jobs", b"first")
+    await read_jobs(world, "earlier")
+
+
+async def read_jobs(world, group_id):
+    """Return when a new share group has got that record."""
+    member = ShareConsumer("jobs", group_id=group_id, bootstrap_servers=world.bootstrap)
+    async with asyncio.timeout(100), member:
+        record = await member.getone(100_000)
+        assert record.value == b"first"
+        member.acknowledge(record)
+
+
+@pytest.mark.parametrize("lag_s", [20, 45])
+def test_a_share_group_starts_where_its_config_says_while_other_configs_change(lag_s):
+    async def story(world):
+        async def keep_changing():
+            for number in count(20_000):
+                other = ConfigResource.group("other")
+                await configure(world, other, "share.record.lock.duration.ms", str(number))
+                await asyncio.sleep(3)
+
+        leader = world.others(world.controller)[0]
+        await fill_jobs(world, leader)
+        delay_metadata(world, leader, lag_s)
+        changing = asyncio.create_task(keep_changing())
+        await read_jobs(world, "g")
+        assert changing.cancel()
+
+    assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_a_share_group_that_starts_at_the_end_gets_what_is_written_during_the_wait(world):
+    leader, options = world.others(world.controller)[0], {"bootstrap_servers": world.bootstrap}
+    await fill_jobs(world, leader)
+    delay_metadata(world, leader, 20)
+    await configure(world, ConfigResource.group("other"), "share.auto.offset.reset", "earliest")
+    member = ShareConsumer("jobs", group_id="g", configure_group=False, **options)
+    async with Producer(**options) as producer, member:
+        reading = asyncio.create_task(values_within(member, 40))
+        await asyncio.sleep(12)
+        await producer.send_and_wait("jobs", b"second")
+        assert await reading == [b"second"]
+
+
+@played
+async def test_a_share_group_with_given_offsets_skips_aborted_records_and_has_dead_letters(world):
+    leader, options = world.others(world.controller)[0], {"bootstrap_servers": world.bootstrap}
+    await fill_jobs(world, leader)
+    async with Producer(transactional_id="x", **options) as producer:
+        with suppress(KeyError):
+            async with producer.transaction():
+                await producer.send_and_wait("jobs", b"aborted")
+                raise KeyError
+    async with AdminClient(**options) as admin:
+        await admin.alter_share_group_offsets("g", {TopicPartition("jobs", 0): 0})
+        replicas = {0: [world.controller.config.node_id]}
+        await admin.create_topics([NewTopic("dlq.g", replica_assignments=replicas)])
+    delay_metadata(world, leader, 45)
+    async with ShareConsumer("jobs", group_id="g", **options) as member:
+        member.acknowledge(await member.getone(100_000), "reject")
+        assert await values_within(member, 20) == []
+    assert log_of(world.controller, "dlq.g").log_end_offset == 1
+
+
+@played
+async def test_a_share_group_that_has_begun_needs_no_controller(world):
+    leader = world.others(world.controller)[0]
+    await fill_jobs(world, leader)
+    parts_of(leader.node).coordinators.parts.catch_up = AsyncMock(return_value=False)
+    async with Producer(bootstrap_servers=world.bootstrap) as producer:
+        await producer.send_and_wait("jobs", b"first")
+    await read_jobs(world, "earlier")
+
+
+@pytest.mark.parametrize(
+    ("retention_ms", "lag_s", "start"), [("-1", 15, 0), ("-1", 35, 0), ("1000", 15, 1)]
+)
+def test_retention_follows_a_config_that_was_set_before_the_write(retention_ms, lag_s, start):
+    async def story(world):
+        leader, options = world.others(world.controller)[0], {"bootstrap_servers": world.bootstrap}
+        replicas = {0: [each.config.node_id for each in (leader, *world.others(leader))]}
+        async with AdminClient(**options) as admin, Producer(**options) as producer:
+            await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
+            await producer.send_and_wait("other", b"")  # The producer has its id now.
+            delay_metadata(world, leader, lag_s)
+            await configure(world, ConfigResource.topic("jobs"), "retention.ms", retention_ms)
+            await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
+        await asyncio.sleep(60)
+        assert [log_of(each, "jobs").log_start_offset for each in world.machines] == [start] * 3
+
+    assert NetworkWorld(log_retention_check_interval_ms=5000).play(story) == []
+
+
+@pytest.mark.parametrize("is_silent", [False, True], ids=["refused", "never caught up"])
+def test_a_node_that_cannot_catch_up_deletes_only_records_of_the_previous_check(is_silent):
+    async def fail():
+        return await asyncio.Event().wait() if is_silent else False
+
+    async def story(world):
+        leader, starts = world.others(world.controller)[0], []
+        housekeeping, options = (
+            parts_of(leader.node).housekeeping,
+            {"bootstrap_servers": world.bootstrap},
+        )
+        await housekeeping.stop()
+        housekeeping._catch_up = fail
+        async with AdminClient(**options) as admin, Producer(**options) as producer:
+            replicas = {0: [leader.config.node_id]}
+            await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
+            await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
+        for _ in range(2):
+            await leader.process.create_task(housekeeping.delete_old_segments())
+            starts.append(log_of(leader, "jobs").log_start_offset)
+        assert starts == [0, 1]
+
+    assert NetworkWorld().play(story) == []
+
+
+def test_a_new_share_group_starts_when_the_controller_answers_again():
+    async def story(world):
+        leader = world.others(world.controller)[0]
+        await fill_jobs(world, leader)
+        controller, loop = controller_of(leader), asyncio.get_running_loop()
+        send, asked_s = controller.send_request, []
+
+        async def refuse(request, timeout_ms):
+            if request != AutoCreateTopics(()):
+                return await send(request, timeout_ms)
+            asked_s.append(loop.time())
+            if len(asked_s) == 1:
+                raise ControllerUnavailable("there is no active controller")
+            return Refused("NOT_CONTROLLER", "") if len(asked_s) == 2 else await send(request, 1000)
+
+        controller.send_request = refuse
+        await read_jobs(world, "g")
+        assert len(asked_s) == 3
+        assert all(later - each >= PAUSE_S - 0.001 for each, later in pairwise(asked_s))
+
+    assert NetworkWorld().play(story) == []
+
+
+def test_the_callers_that_wait_for_an_answer_of_the_controller_share_the_next_request():
+    async def story(world):
+        follower = world.others(world.controller)[0]
+        controller, parts = controller_of(follower), parts_of(follower.node).coordinators.parts
+        with patch.object(controller, "send_request", wraps=controller.send_request) as send:
+            calls = [follower.process.create_task(parts.catch_up()) for _ in range(50)]
+            assert await asyncio.gather(*calls) == [True] * 50
+        assert [each.args[0] for each in send.call_args_list].count(AutoCreateTopics(())) == 2
+
+    assert NetworkWorld().play(story) == []
+
+
+def test_a_controller_that_may_have_a_successor_does_not_count_as_caught_up():
+    async def story(world):
+        first = world.controller
+        controller, parts = controller_of(first), parts_of(first.node).coordinators.parts
+        assert await first.process.create_task(parts.catch_up())
+        with patch.object(type(controller.quorum), "is_confirmed", False):
+            assert not await first.process.create_task(parts.catch_up())
+
+    assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_a_controller_that_may_have_a_successor_still_tries_to_create_a_topic(world):
+    first = world.controller
+    controller = controller_of(first)
+    with patch.object(type(controller.quorum), "is_confirmed", False):
+        await first.process.create_task(controller.send_request(AutoCreateTopics(("t",)), 1000))
+    assert "t" in controller.image.topics
+
+
+@played
+async def test_a_node_that_lacks_only_the_last_record_has_not_caught_up(world):
+    follower = world.others(world.controller)[0]
+    controller, parts = controller_of(follower), parts_of(follower.node).coordinators.parts
+    apply_batch = controller._apply_batch
+
+    async def apply_late(epoch, records):
+        await asyncio.sleep(5)
+        await apply_batch(epoch, records)
+
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        change = ConfigChange("share.auto.offset.reset", "earliest")
+        # The first config of any group takes two records.
+        await admin.incremental_alter_configs({ConfigResource.group("earlier"): [change]})
+        await follower.process.create_task(parts.catch_up())
+        controller._apply_batch = apply_late
+        await admin.incremental_alter_configs({ConfigResource.group("g"): [change]})
+    assert controller.committed_offset == controller_of(world.controller).committed_offset - 1
+    assert await follower.process.create_task(parts.catch_up())
+    assert parts.group_config("g").share_auto_offset_reset == "earliest"
+
+
+def catching_up_with(send_request):
+    return CatchingUp(AsyncMock(send_request=send_request)).catch_up
+
+
+@played
+async def test_the_callers_that_share_a_request_to_the_controller_share_its_failure(world):
+    async def stay_silent(request, timeout_ms):
+        await asyncio.sleep(timeout_ms / 1000)
+        raise ControllerUnavailable("the controller did not answer")
+
+    catch_up = catching_up_with(stay_silent)
+    assert await asyncio.gather(catch_up(), catch_up(), catch_up()) == [False] * 3
+
+
+@played
+async def test_a_cancelled_request_to_the_controller_answers_no_other_caller(world):
+    requests = asyncio.Queue()
+
+    async def send_request(request, timeout_ms):
+        requests.put_nowait(answer := asyncio.get_running_loop().create_future())
+        return await answer
+
+    catch_up = catching_up_with(send_request)
+    first, second, third = (asyncio.create_task(catch_up()) for _ in range(3))
+    (await requests.get()).set_result(Done(1))
+    await requests.get()
+    second.cancel()
+    async with asyncio.timeout(1):
+        (await requests.get()).set_result(Refused("NOT_CONTROLLER", ""))
+    assert (await first, await third) == (True, False)
