@@ -14,11 +14,13 @@ from .tolerated import FAULTS, OVERLAPPED, SECOND_FAULTS
 from .world import LivenessWorld
 
 
+@pytest.mark.long_except("5", "11")
 @pytest.mark.parametrize("seed", [3, 5, 11])
 def test_a_slow_cluster_keeps_working(seed):
     assert LivenessWorld(seed, draw(seed)).run() == []
 
 
+@pytest.mark.long_except("a former leader doubles*", "a client keeps asking*")
 @pytest.mark.parametrize(
     "seed",
     [

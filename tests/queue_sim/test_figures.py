@@ -145,7 +145,7 @@ async def deny(*_: object) -> None:
 
 @both_groups
 @pytest.mark.parametrize(
-    "seed", [0, 1, 2, *(pytest.param(each, marks=pytest.mark.long) for each in range(3, 30))]
+    "seed", [0, *(pytest.param(each, marks=pytest.mark.long) for each in range(1, 30))]
 )
 def test_each_count_is_true_or_an_upper_bound_and_no_finished_job_waits(share, seed, monkeypatch):
     async def story(world: QueueWorld) -> None:

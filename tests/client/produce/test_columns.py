@@ -92,6 +92,7 @@ def written_by_kio(records: list[tuple], like: bytes) -> bytes:
 
 
 @pytest.mark.slow
+@pytest.mark.long_except("send_many", "rows", "blocking send")
 @pytest.mark.parametrize(
     "way", ["send_many", "table", "rows", "blocking send", "blocking send_many"]
 )
