@@ -273,7 +273,10 @@ class RaftDriver:
     def restore_files(self) -> list[str]:
         """Write the files with the vote again if they are damaged; return their paths."""
         is_writing = self._writing is not None and not self._writing.done()
-        return [] if is_writing or self._is_closed else self.state.restore(self._log)
+        # After a truncation that has failed, the manifest already has the end of the shorter log.
+        if is_writing or self.write_error is not None or self._is_closed:
+            return []
+        return self.state.restore(self._log)
 
     def _stop_sending(self) -> None:
         self._is_closed = True

@@ -10,11 +10,12 @@ from random import Random
 import pytest
 
 from minikafka import AdminClient, Consumer, KafkaError, NewTopic, Producer, TopicPartition
+from minikafka.broker.log.files import OutOfDescriptors
 from minikafka.protocol.errors import ErrorCode
 
 from ..queue_sim.environment import simulated_environment
 from ..support.parts import parts_of
-from .cluster import CLIENT_PORT, SimulatedCluster, voters
+from .cluster import CLIENT_PORT, DATA_DIR, SimulatedCluster, voters
 from .crash import Way
 from .shortage import Shortage, at_each_new_place, at_opening
 
@@ -238,6 +239,20 @@ def test_each_opening_in_turn_may_find_no_descriptor(duration_s, step, nodes):
     """Each run fails openings at a regular distance, and begins later than the last run."""
     for first in range(0, STRIDE * step, step):
         assert run_short(nodes, first, duration_s, at_opening(first, STRIDE * step), rounds=1)
+
+
+def test_a_manifest_that_is_saved_for_a_failed_truncation_does_not_count_as_damaged():
+    async def story(world):
+        await world.start()
+        machine = world.others(world.controller)[0]
+        quorum = parts_of(machine.node).controller.quorum
+        await machine.process.create_task(quorum.state.before_truncation(quorum._log, 1))
+        quorum.write_error = OutOfDescriptors("cannot truncate")
+        assert quorum.restore_files() == []
+        quorum.write_error = None
+        assert quorum.restore_files() == [f"{DATA_DIR}/quorum-manifest"]
+
+    Loaded(3).play(story)
 
 
 @pytest.mark.long_except("0.7")
