@@ -18,7 +18,9 @@ from minikafka import (
 )
 from minikafka.broker.controller.catching_up import PAUSE_S, CatchingUp
 from minikafka.broker.raft.link import ControllerUnavailable
+from minikafka.broker.share.persister import Persister
 from minikafka.protocol.control import AutoCreateTopics, Done, Refused
+from minikafka.protocol.errors import ErrorCode
 
 from ..support.parts import parts_of
 from .cluster import NetworkWorld, played
@@ -297,3 +299,93 @@ async def test_a_cancelled_request_to_the_controller_answers_no_other_caller(wor
     async with asyncio.timeout(1):
         (await requests.get()).set_result(Refused("NOT_CONTROLLER", ""))
     assert (await first, await third) == (True, False)
+
+
+async def retention_by_hand(world, leader, catch_up):
+    """Create `jobs`; return a function that makes one check of retention and returns the start."""
+    housekeeping = parts_of(leader.node).housekeeping
+    await housekeeping.stop()
+    housekeeping._catch_up = catch_up
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        replicas = {0: [leader.config.node_id]}
+        await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
+
+    async def check():
+        await leader.process.create_task(housekeeping.delete_old_segments())
+        return log_of(leader, "jobs").log_start_offset
+
+    return check
+
+
+async def write_expired(world):
+    async with Producer(bootstrap_servers=world.bootstrap) as producer:
+        await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
+
+
+@pytest.mark.parametrize(
+    ("has_caught_up", "starts"), [(True, [1, 2, 2]), (False, [0, 0, 2])], ids=["current", "refused"]
+)
+def test_retention_keeps_up_with_the_writes(has_caught_up, starts):
+    async def story(world):
+        leader = world.others(world.controller)[0]
+        check = await retention_by_hand(world, leader, AsyncMock(return_value=has_caught_up))
+        await write_expired(world)
+        assert await check() == starts[0]
+        await write_expired(world)
+        assert [await check(), await check()] == starts[1:]
+
+    assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_retention_leaves_alone_what_is_written_while_the_node_catches_up(world):
+    asked, answered = asyncio.Event(), asyncio.Event()
+
+    async def catch_up():
+        asked.set()
+        return await answered.wait()
+
+    check = await retention_by_hand(world, world.others(world.controller)[0], catch_up)
+    await write_expired(world)
+    checking = asyncio.create_task(check())
+    await asked.wait()
+    await write_expired(world)
+    answered.set()
+    assert [await checking, await check()] == [0, 2]
+
+
+@played
+async def test_a_share_group_whose_start_was_not_stored_catches_up_again(world):
+    leader, write = world.others(world.controller)[0], Persister.write
+    await fill_jobs(world, leader)
+    failing, changed = asyncio.Event(), asyncio.Event()
+
+    async def fail_once(*arguments):
+        if failing.is_set():
+            return await write(*arguments)
+        failing.set()
+        await changed.wait()
+        return ErrorCode.COORDINATOR_NOT_AVAILABLE
+
+    options = {"bootstrap_servers": world.bootstrap, "configure_group": False}
+    with patch.object(Persister, "write", fail_once):
+        async with ShareConsumer("jobs", group_id="g", **options) as member:
+            reading = asyncio.create_task(values_within(member, 30))
+            await failing.wait()
+            delay_metadata(world, leader, 10)
+            await configure(world, ConfigResource.group("g"), "share.auto.offset.reset", "earliest")
+            changed.set()
+            assert await reading == [b"first"]
+
+
+@played
+async def test_a_caller_asks_the_controller_while_an_earlier_one_waits_for_its_records(world):
+    applied, controller = asyncio.Event(), AsyncMock()
+    controller.send_request.return_value = Done(1)
+    controller.wait_until_applied = lambda _: applied.wait()
+    catch_up = CatchingUp(controller).catch_up
+    calls = asyncio.gather(catch_up(), catch_up())
+    await asyncio.sleep(1)
+    assert controller.send_request.await_count == 2
+    applied.set()
+    assert await calls == [True, True]

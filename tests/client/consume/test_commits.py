@@ -4,6 +4,7 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
@@ -86,6 +87,34 @@ async def test_close_cancels_all_commits_in_the_background(scripted, group):
         commits.close()
         await asyncio.wait([commits._background])
         assert earlier.cancelling()
+
+
+@pytest.mark.parametrize("is_last", [False, True])
+async def test_only_the_last_commit_is_reported_in_an_outage(scripted, group, caplog, is_last):
+    async with commits_at(scripted) as (commits, _):
+        commits._coordinator.request = AsyncMock(side_effect=KafkaTimeout("no broker answers"))
+        with patch.object(type(commits._network.retry_log), "is_lost", return_value=True):
+            commits.begin_auto_commit(DEADLINE_MS, is_last=is_last)
+            await commits._background
+    assert ("auto-commit failed" in caplog.text) == is_last
+
+
+async def test_a_cancelled_lookup_does_not_cancel_the_last_commit(scripted, group):
+    async with commits_at(scripted) as (commits, _):
+        commits.begin_auto_commit(DEADLINE_MS, is_last=True)
+        waiting = asyncio.Task(
+            commits.wait_for_last(), loop=commits._network.loop, eager_start=True
+        )
+        assert waiting.cancel()
+        await asyncio.wait([waiting, commits._background])
+        assert group.committed == {T0: 5, T1: 5}
+
+
+async def test_a_lookup_does_not_wait_for_a_regular_commit(scripted, group):
+    async with commits_at(scripted) as (commits, _):
+        commits.begin_auto_commit(DEADLINE_MS)
+        await commits.wait_for_last()
+        assert group.commits == []
 
 
 async def test_auto_commit_skips_committed_positions(scripted, group):
