@@ -19,15 +19,12 @@ from minikafka.protocol.control import ReserveProducerIds
 from minikafka.protocol.errors import ErrorCode
 from minikafka.transport.connector import Connector
 
+from ..broker.node.roles import controller_of
 from ..support.parts import parts_of
 from .cluster import NetworkWorld, played
 from .operations import Clients
 
 SHORT_SESSION_S = CLOSED_SESSION_MS / 1000
-
-
-def controller_of(machine):
-    return parts_of(machine.node).controller
 
 
 def is_alive(machine, seen_by):

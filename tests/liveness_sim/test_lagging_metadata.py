@@ -1,4 +1,4 @@
-"""A leader whose metadata is old loses no record because of an outdated config."""
+"""A leader whose metadata is old catches up before it starts a share group or applies retention."""
 
 import asyncio
 from contextlib import suppress
@@ -22,14 +22,11 @@ from minikafka.broker.share.persister import Persister
 from minikafka.protocol.control import AutoCreateTopics, Done, Refused
 from minikafka.protocol.errors import ErrorCode
 
+from ..broker.node.roles import controller_of
 from ..support.parts import parts_of
 from .cluster import NetworkWorld, played
 
 MONTH_MS = 30 * 86_400_000
-
-
-def controller_of(machine):
-    return parts_of(machine.node).controller
 
 
 def delay_metadata(world, machine, lag_s):
@@ -83,6 +80,27 @@ async def read_jobs(world, group_id):
         record = await member.getone(100_000)
         assert record.value == b"first"
         member.acknowledge(record)
+
+
+async def retention_by_hand(world, leader, catch_up):
+    """Create `jobs`; return a function that makes one check of retention and returns the start."""
+    housekeeping = parts_of(leader.node).housekeeping
+    await housekeeping.stop()
+    housekeeping._catch_up = catch_up
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        replicas = {0: [leader.config.node_id]}
+        await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
+
+    async def check():
+        await leader.process.create_task(housekeeping.delete_old_segments())
+        return log_of(leader, "jobs").log_start_offset
+
+    return check
+
+
+async def write_expired(world):
+    async with Producer(bootstrap_servers=world.bootstrap) as producer:
+        await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
 
 
 @pytest.mark.parametrize("lag_s", [20, 45])
@@ -173,69 +191,51 @@ def test_a_node_that_cannot_catch_up_deletes_only_records_of_the_previous_check(
         return await asyncio.Event().wait() if is_silent else False
 
     async def story(world):
-        leader, starts = world.others(world.controller)[0], []
-        housekeeping, options = (
-            parts_of(leader.node).housekeeping,
-            {"bootstrap_servers": world.bootstrap},
-        )
-        await housekeeping.stop()
-        housekeeping._catch_up = fail
-        async with AdminClient(**options) as admin, Producer(**options) as producer:
-            replicas = {0: [leader.config.node_id]}
-            await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
-            await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
-        for _ in range(2):
-            await leader.process.create_task(housekeeping.delete_old_segments())
-            starts.append(log_of(leader, "jobs").log_start_offset)
-        assert starts == [0, 1]
+        check = await retention_by_hand(world, world.others(world.controller)[0], fail)
+        await write_expired(world)
+        assert [await check(), await check()] == [0, 1]
 
     assert NetworkWorld().play(story) == []
 
 
-def test_a_new_share_group_starts_when_the_controller_answers_again():
-    async def story(world):
-        leader = world.others(world.controller)[0]
-        await fill_jobs(world, leader)
-        controller, loop = controller_of(leader), asyncio.get_running_loop()
-        send, asked_s = controller.send_request, []
+@played
+async def test_a_new_share_group_starts_when_the_controller_answers_again(world):
+    leader = world.others(world.controller)[0]
+    await fill_jobs(world, leader)
+    controller, loop = controller_of(leader), asyncio.get_running_loop()
+    send, asked_s = controller.send_request, []
 
-        async def refuse(request, timeout_ms):
-            if request != AutoCreateTopics(()):
-                return await send(request, timeout_ms)
-            asked_s.append(loop.time())
-            if len(asked_s) == 1:
-                raise ControllerUnavailable("there is no active controller")
-            return Refused("NOT_CONTROLLER", "") if len(asked_s) == 2 else await send(request, 1000)
+    async def refuse(request, timeout_ms):
+        if request != AutoCreateTopics(()):
+            return await send(request, timeout_ms)
+        asked_s.append(loop.time())
+        if len(asked_s) == 1:
+            raise ControllerUnavailable("there is no active controller")
+        return Refused("NOT_CONTROLLER", "") if len(asked_s) == 2 else await send(request, 1000)
 
-        controller.send_request = refuse
-        await read_jobs(world, "g")
-        assert len(asked_s) == 3
-        assert all(later - each >= PAUSE_S - 0.001 for each, later in pairwise(asked_s))
-
-    assert NetworkWorld().play(story) == []
+    controller.send_request = refuse
+    await read_jobs(world, "g")
+    assert len(asked_s) == 3
+    assert all(later - each >= PAUSE_S - 0.001 for each, later in pairwise(asked_s))
 
 
-def test_the_callers_that_wait_for_an_answer_of_the_controller_share_the_next_request():
-    async def story(world):
-        follower = world.others(world.controller)[0]
-        controller, parts = controller_of(follower), parts_of(follower.node).coordinators.parts
-        with patch.object(controller, "send_request", wraps=controller.send_request) as send:
-            calls = [follower.process.create_task(parts.catch_up()) for _ in range(50)]
-            assert await asyncio.gather(*calls) == [True] * 50
-        assert [each.args[0] for each in send.call_args_list].count(AutoCreateTopics(())) == 2
-
-    assert NetworkWorld().play(story) == []
+@played
+async def test_the_callers_that_wait_for_an_answer_of_the_controller_share_the_next_request(world):
+    follower = world.others(world.controller)[0]
+    controller, parts = controller_of(follower), parts_of(follower.node).coordinators.parts
+    with patch.object(controller, "send_request", wraps=controller.send_request) as send:
+        calls = [follower.process.create_task(parts.catch_up()) for _ in range(50)]
+        assert await asyncio.gather(*calls) == [True] * 50
+    assert [each.args[0] for each in send.call_args_list].count(AutoCreateTopics(())) == 2
 
 
-def test_a_controller_that_may_have_a_successor_does_not_count_as_caught_up():
-    async def story(world):
-        first = world.controller
-        controller, parts = controller_of(first), parts_of(first.node).coordinators.parts
-        assert await first.process.create_task(parts.catch_up())
-        with patch.object(type(controller.quorum), "is_confirmed", False):
-            assert not await first.process.create_task(parts.catch_up())
-
-    assert NetworkWorld().play(story) == []
+@played
+async def test_a_controller_that_may_have_a_successor_does_not_count_as_caught_up(world):
+    first = world.controller
+    controller, parts = controller_of(first), parts_of(first.node).coordinators.parts
+    assert await first.process.create_task(parts.catch_up())
+    with patch.object(type(controller.quorum), "is_confirmed", False):
+        assert not await first.process.create_task(parts.catch_up())
 
 
 @played
@@ -299,27 +299,6 @@ async def test_a_cancelled_request_to_the_controller_answers_no_other_caller(wor
     async with asyncio.timeout(1):
         (await requests.get()).set_result(Refused("NOT_CONTROLLER", ""))
     assert (await first, await third) == (True, False)
-
-
-async def retention_by_hand(world, leader, catch_up):
-    """Create `jobs`; return a function that makes one check of retention and returns the start."""
-    housekeeping = parts_of(leader.node).housekeeping
-    await housekeeping.stop()
-    housekeeping._catch_up = catch_up
-    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
-        replicas = {0: [leader.config.node_id]}
-        await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
-
-    async def check():
-        await leader.process.create_task(housekeeping.delete_old_segments())
-        return log_of(leader, "jobs").log_start_offset
-
-    return check
-
-
-async def write_expired(world):
-    async with Producer(bootstrap_servers=world.bootstrap) as producer:
-        await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
 
 
 @pytest.mark.parametrize(
