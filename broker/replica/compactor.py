@@ -7,10 +7,14 @@ the next start. `broker/log` has the compaction itself.
 
 No compaction begins while the wall clock is not trusted, as after a jump. It would store wrong
 times for the removal of tombstones (delete horizons), and followers might copy them.
+
+A client may have ended the compaction of a topic before it wrote the dirty part. So the node first
+catches up with the controller, and compacts the log only if its config is still the same.
 """
 
 import asyncio
 import logging
+from collections.abc import Awaitable, Callable
 from contextlib import closing
 
 from ..log.cleaner import CompactionSteps, Round
@@ -46,12 +50,18 @@ class Compactor:
     """
 
     def __init__(
-        self, files: Files, replicas: ReplicaManager, clock: ExpirationClock, replica_wait_ms: int
+        self,
+        files: Files,
+        replicas: ReplicaManager,
+        clock: ExpirationClock,
+        replica_wait_ms: int,
+        catch_up: Callable[[], Awaitable[bool]],
     ) -> None:
         self._files = files
         self._replicas = replicas
         self._clock = clock
         self._replica_wait_ms = replica_wait_ms
+        self._catch_up = catch_up
         self._abandoned: set[Partition] = set()
         """The partitions whose compaction ended with an internal error. They are not compacted
         again until the node restarts, because only a start can finish a half-done swap of
@@ -103,15 +113,19 @@ class Compactor:
         return dirtiest
 
     async def _compact(self, partition: Partition, part: DirtyPart, max_keys: int) -> None:
-        truncations = partition.log.truncations
+        config, truncations = partition.config, partition.log.truncations
+        if not await self._catch_up() or partition.config != config:
+            return
         # Compaction may remove the first records of an epoch; then only the saved table knows its
         # start.
         await partition.storage.save_epochs([partition])
         if partition.is_removed or partition.damage or partition.log.truncations != truncations:
             return
+        if not self._clock.wall.is_trusted():
+            return
         partition.is_being_compacted = True
         partition.storage.allow_gaps(partition, Gaps(part.end_offset, 0))
-        retention_ms, hold = partition.config.delete_retention_ms, self._hold(partition)
+        retention_ms, hold = config.delete_retention_ms, self._hold(partition)
         survival = Survival(
             NewestOffsets(part.start_offset, max_keys),
             partition.producers.last_offsets(),

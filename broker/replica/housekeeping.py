@@ -11,9 +11,9 @@
 Age and size count only on the leader of a partition: see `deleting`. The new log start is stored
 before the segments below it are deleted, so a start can tell that from the loss of a file.
 
-A client may raise the retention and then write old records. So each check first catches up with
-the controller, and leaves alone what is written meanwhile. If that fails, it deletes only records
-that the previous check has seen: it cannot stop, because the cause may be a full disk.
+This node may not know yet that a client has raised the retention. So a check finds the expired
+records, catches up with the controller, and deletes them only if their config is still the same.
+A full disk may keep a node from catching up; it then deletes what two checks in a row have found.
 
 Segments are deleted one by one, with a flush in between, during which the event loop can do other
 work. A response that is being sent keeps the segment's file open, so its bytes remain available.
@@ -31,11 +31,12 @@ from collections.abc import Awaitable, Callable, Generator, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from itertools import takewhile
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from ...hosting.log_limit import LogLimit
 from ...protocol.errors import ErrorCode
 from ..config.broker import BrokerConfig
+from ..config.topic import TopicConfig
 from ..log.files import CorruptLog, DiskFull, Files, StorageError, StorageFailed
 from ..log.retention import UNLIMITED
 from ..log.segment import Segment
@@ -61,7 +62,7 @@ FIRST_PASS_MS = 1000
 FIRST_CHECK_MS = 30_000
 """Time from the start to the first check of retention: soon, but not while the node starts."""
 CATCH_UP_S = 30.0
-"""Maximum time for which a check of retention waits for the newest configs."""
+"""How often a check of retention looks for a full disk while it waits for the newest configs."""
 WATCH_INTERVAL_S = 1.0
 """How often to look for jumps of the wall clock. The checks of retention are too rare for that: the
 clock could jump back and forward again between two of them."""
@@ -72,8 +73,14 @@ log = logging.getLogger("minikafka.housekeeping")
 
 type _Expired = dict[Partition, set[int]]
 """The base offsets of the segments that one check of retention has found expired."""
-type _Ends = dict[Partition, int]
-"""The log end offsets at the start of one check of retention."""
+type _Plans = dict[Partition, _Plan]
+
+
+class _Plan(NamedTuple):
+    """By this config, the records of a partition have expired up to `end_offset`."""
+
+    config: TopicConfig
+    end_offset: int
 
 
 class Housekeeping:
@@ -94,7 +101,7 @@ class Housekeeping:
         self._store = store
         self._clock = clock
         self._catch_up = catch_up
-        self._ends: _Ends = {}
+        self._last_plans: _Plans = {}
         self._compactor: Compactor | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self._future_warnings = LogLimit(WARNING_INTERVAL_S)
@@ -141,9 +148,9 @@ class Housekeeping:
         """Delete the segments that retention no longer keeps, in all partitions."""
         partitions = list(self._replicas.partitions.values())
         expired: _Expired = {}
-        ends = await self._ends_with_known_configs(partitions)
         try:
-            await self._for_each(partitions, partial(self._apply_retention, expired, ends))
+            plans = await self._confirmed_plans(partitions)
+            await self._for_each(list(plans), partial(self._apply_retention, expired, plans))
             await self._save_starts(partitions)  # One write instead of one for each partition.
             await self._for_each(partitions, partial(self._delete_below_start, expired))
             if self._future_warnings.is_due(self._clock.wall.steady_s()):
@@ -153,14 +160,30 @@ class Housekeeping:
         except StorageError as error:
             log.error("retention cannot delete old segments: %s", error)
 
-    async def _ends_with_known_configs(self, partitions: Sequence[Partition]) -> _Ends:
-        """Return the offsets below which retention may delete records."""
-        ends = {each: each.log.log_end_offset for each in partitions}
-        earlier, self._ends = self._ends, ends
-        with suppress(TimeoutError):
-            async with asyncio.timeout(CATCH_UP_S):
-                return ends if await self._catch_up() else earlier
-        return earlier
+    async def _confirmed_plans(self, partitions: Sequence[Partition]) -> _Plans:
+        """Find the expired records, and wait for the configs that were in force at that time."""
+        plans: _Plans = {}
+        await self._for_each(partitions, partial(self._plan, plans))
+        earlier, self._last_plans = self._last_plans, plans
+        if not plans or await self._catch_up_unless_full():
+            return plans
+        return {} if self._store.has_room() else earlier
+
+    async def _plan(self, plans: _Plans, partition: Partition) -> None:
+        if expired := self._expired_segments(partition):
+            plans[partition] = _Plan(partition.config, expired[-1].next_offset)
+
+    async def _catch_up_unless_full(self) -> bool:
+        attempt = asyncio.ensure_future(self._catch_up())
+        try:
+            while True:
+                await asyncio.wait([attempt], timeout=CATCH_UP_S)
+                if attempt.done():
+                    return attempt.result()
+                if not self._store.has_room():
+                    return False
+        finally:
+            attempt.cancel()
 
     async def _save_starts(self, partitions: Sequence[Partition]) -> None:
         with suppress(DiskFull):  # `PartitionStore.before_deletion` does without the space.
@@ -192,7 +215,9 @@ class Housekeeping:
                 from .compactor import Compactor  # Imported on use: many nodes never compact.
 
                 wait_ms = self._config.log_cleaner_replica_wait_ms
-                self._compactor = Compactor(self._files, self._replicas, self._clock, wait_ms)
+                self._compactor = Compactor(
+                    self._files, self._replicas, self._clock, wait_ms, self._catch_up
+                )
             await self._compactor.compact_dirty_logs(self._config.log_cleaner_dedupe_buffer_size)
 
     @cached_property
@@ -222,14 +247,17 @@ class Housekeeping:
             await self.delete_old_segments()
             await asyncio.sleep(interval_ms / 1000)
 
-    async def _apply_retention(self, found: _Expired, ends: _Ends, partition: Partition) -> None:
+    async def _apply_retention(self, found: _Expired, plans: _Plans, partition: Partition) -> None:
         """Move the start of a leader's log past the segments that are too old or too many."""
         expired = self._expired_segments(partition)
         if unchecked := [each for each in expired if not (each.is_verified or each.holes)]:
             await self.verifier.verify_now(partition, unchecked)  # A time index may be wrong.
             expired = self._expired_segments(partition)
         expired = list(takewhile(lambda each: each.is_verified or each.holes, expired))
-        expired = [each for each in expired if each.next_offset <= ends.get(partition, 0)]
+        config, end_offset = plans[partition]
+        if partition.config != config:
+            return
+        expired = [each for each in expired if each.next_offset <= end_offset]
         while expired and expired[-1].holes:
             expired.pop()  # The age of a hole is unknown, so it expires with the next segment.
         if expired:

@@ -35,6 +35,8 @@ class ShareLeader:
         """The totals since the start of the node, also of share partitions that are closed."""
         self.is_stopped = False
         self._groups: dict[str, dict[SharePartitionKey, SharePartition]] = {}
+        self._max_starts: dict[str, dict[SharePartitionKey, int]] = {}
+        """The `max_start_offset` of each failed load, for as long as its group has a session."""
         self._tasks: set[asyncio.Task[None]] = set()
         self._last_ticket = 0
         self._host = Host(
@@ -75,7 +77,10 @@ class ShareLeader:
         share = self.find(key)
         if share is None:
             counters = self.counters[key] = self.counters.pop(key, ShareCounters())
-            share = SharePartition(key, partition, counters, self._host)
+            max_start = self._max_starts.get(key.group_id, {}).pop(
+                key, partition.log.log_end_offset
+            )
+            share = SharePartition(key, partition, counters, self._host, max_start)
             self._groups.setdefault(key.group_id, {})[key] = share
         return share
 
@@ -92,6 +97,8 @@ class ShareLeader:
         for share in shares:  # While the session is open, the log knows the member's name.
             share.release_all(session.member_id)
         self.sessions.close(session)
+        if not self.sessions.has_group(session.group_id):
+            self._max_starts.pop(session.group_id, None)
         for share in shares:
             self._close_if_unused(share)
 
@@ -105,6 +112,8 @@ class ShareLeader:
         del group[share.key]
         if not group:
             del self._groups[share.key.group_id]
+        if share.window is None and self.sessions.has_group(share.key.group_id):
+            self._max_starts.setdefault(share.key.group_id, {})[share.key] = share.max_start_offset
         if share.window is None and share.counters == ShareCounters():  # It may have no state.
             self._forget(share.key)
         elif len(self.counters) > MAX_COUNTERS:
@@ -127,6 +136,7 @@ class ShareLeader:
         for share in self:
             share.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         self.counters.clear()
+        self._max_starts.clear()
         self._host.reservations.clear()
         for task in self._tasks:
             task.cancel()

@@ -125,10 +125,13 @@ class SharePartition:
         partition: Partition,
         counters: ShareCounters,
         host: Host,
+        max_start_offset: int,
     ) -> None:
         self.key = key
         self.partition = partition
         self.counters = counters
+        self.max_start_offset = max_start_offset
+        """The log end offset at the group's first fetch; a new group starts there at the latest."""
         self.window: Window | None = None
         self.waiting: dict[Callable[[], None], bool] = {}
         """For each waiting fetch, oldest first: the function that tries again, and whether the
@@ -456,7 +459,7 @@ class SharePartition:
         return await self._host.persister.write(self.key, *epochs, window.start_offset, changes)
 
     async def _load(self) -> ErrorCode:
-        partition, end_offset = self.partition, self.partition.log.log_end_offset
+        partition = self.partition
         last = await self._host.persister.summarize(self.key)
         if isinstance(last, ErrorCode):
             return last
@@ -477,7 +480,7 @@ class SharePartition:
             start_offset = await self._find_first_offset()
             if start_offset is None:
                 return ErrorCode.FENCED_LEADER_EPOCH
-            start_offset = min(start_offset, end_offset)  # Later records came after the fetch.
+            start_offset = min(start_offset, self.max_start_offset)
         window = Window(start_offset, state.batches, self._limits(), self.counters)
         # Otherwise the next leader would choose a later start, and skip unfinished records.
         if is_new and (error := await self._write(window)):

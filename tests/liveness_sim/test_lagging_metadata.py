@@ -1,7 +1,8 @@
-"""A leader whose metadata is old catches up before it starts a share group or applies retention."""
+"""A node whose metadata is old catches up before it starts a share group or removes records."""
 
 import asyncio
-from contextlib import suppress
+from contextlib import AsyncExitStack, suppress
+from functools import partial
 from itertools import count, pairwise
 from unittest.mock import AsyncMock, patch
 
@@ -11,6 +12,7 @@ from minikafka import (
     AdminClient,
     ConfigChange,
     ConfigResource,
+    Consumer,
     NewTopic,
     Producer,
     ShareConsumer,
@@ -18,6 +20,8 @@ from minikafka import (
 )
 from minikafka.broker.controller.catching_up import PAUSE_S, CatchingUp
 from minikafka.broker.raft.link import ControllerUnavailable
+from minikafka.broker.replica.housekeeping import CATCH_UP_S
+from minikafka.broker.replica.store import PartitionStore
 from minikafka.broker.share.persister import Persister
 from minikafka.protocol.control import AutoCreateTopics, Done, Refused
 from minikafka.protocol.errors import ErrorCode
@@ -103,6 +107,31 @@ async def write_expired(world):
         await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
 
 
+async def roll(machine):
+    async def on_the_node():
+        log_of(machine, "jobs").roll()
+
+    await machine.process.create_task(on_the_node())
+
+
+def compacted_on(leader):
+    replicas, configs = {0: [leader.config.node_id]}, {"cleanup.policy": "compact"}
+    return NewTopic("jobs", replica_assignments=replicas, configs=configs)
+
+
+async def write_versions(producer, leader):
+    """Fill a closed segment with three values of one key."""
+    for value in (b"0", b"1", b"2"):
+        await producer.send_and_wait("jobs", value, key=b"k")
+    await roll(leader)
+
+
+async def values_of_jobs(world):
+    options = {"bootstrap_servers": world.bootstrap, "auto_offset_reset": "earliest"}
+    async with Consumer("jobs", **options) as consumer:
+        return [record.value async for record in consumer.until_end()]
+
+
 @pytest.mark.parametrize("lag_s", [20, 45])
 def test_a_share_group_starts_where_its_config_says_while_other_configs_change(lag_s):
     async def story(world):
@@ -167,7 +196,7 @@ async def test_a_share_group_that_has_begun_needs_no_controller(world):
 
 
 @pytest.mark.parametrize(
-    ("retention_ms", "lag_s", "start"), [("-1", 15, 0), ("-1", 35, 0), ("1000", 15, 1)]
+    ("retention_ms", "lag_s", "start"), [("-1", 15, 0), ("-1", 80, 0), ("1000", 15, 1)]
 )
 def test_retention_follows_a_config_that_was_set_before_the_write(retention_ms, lag_s, start):
     async def story(world):
@@ -179,21 +208,114 @@ def test_retention_follows_a_config_that_was_set_before_the_write(retention_ms, 
             delay_metadata(world, leader, lag_s)
             await configure(world, ConfigResource.topic("jobs"), "retention.ms", retention_ms)
             await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
-        await asyncio.sleep(60)
+        await asyncio.sleep(lag_s + 45)
         assert [log_of(each, "jobs").log_start_offset for each in world.machines] == [start] * 3
 
     assert NetworkWorld(log_retention_check_interval_ms=5000).play(story) == []
 
 
 @pytest.mark.parametrize("is_silent", [False, True], ids=["refused", "never caught up"])
-def test_a_node_that_cannot_catch_up_deletes_only_records_of_the_previous_check(is_silent):
+def test_a_node_that_cannot_catch_up_frees_a_full_disk_at_its_second_check(is_silent):
     async def fail():
         return await asyncio.Event().wait() if is_silent else False
 
     async def story(world):
-        check = await retention_by_hand(world, world.others(world.controller)[0], fail)
+        leader = world.others(world.controller)[0]
+        check = await retention_by_hand(world, leader, fail)
         await write_expired(world)
-        assert [await check(), await check()] == [0, 1]
+        with patch.object(PartitionStore, "has_room", return_value=False):
+            assert [await check(), await check()] == [0, 1]
+
+    assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_retention_waits_for_the_configs_as_long_as_the_disk_has_room(world):
+    async def catch_up():
+        await asyncio.sleep(3 * CATCH_UP_S + 1)
+        return True
+
+    check = await retention_by_hand(world, world.others(world.controller)[0], catch_up)
+    await write_expired(world)
+    assert await check() == 1
+
+
+@played
+async def test_retention_does_not_ask_the_controller_if_nothing_has_expired(world):
+    catch_up = AsyncMock()
+    check = await retention_by_hand(world, world.others(world.controller)[0], catch_up)
+    async with Producer(bootstrap_servers=world.bootstrap) as producer:
+        await producer.send_and_wait("jobs", b"new")
+    assert await check() == 0
+    catch_up.assert_not_awaited()
+
+
+@pytest.mark.parametrize("retention_ms", [None, "20000"], ids=["same config", "new config"])
+def test_retention_leaves_alone_what_expires_while_the_node_catches_up(retention_ms):
+    """Its retention may have been raised in time, but after the controller's answer."""
+
+    async def story(world):
+        async def catch_up():
+            if retention_ms:
+                await configure(world, jobs, "retention.ms", retention_ms)
+            await asyncio.sleep(25)
+            return True
+
+        leader, jobs = world.others(world.controller)[0], ConfigResource.topic("jobs")
+        check = await retention_by_hand(world, leader, catch_up)
+        await configure(world, jobs, "retention.ms", "1" if retention_ms else "20000")
+        await write_expired(world)
+        await roll(leader)
+        async with Producer(bootstrap_servers=world.bootstrap) as producer:
+            await producer.send_and_wait("jobs", b"new")
+        await asyncio.sleep(1)
+        assert [await check(), await check()] == [0 if retention_ms else 1, 2]
+
+    assert NetworkWorld().play(story) == []
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "values"),
+    [
+        ("cleanup.policy", "delete", [b"0", b"1", b"2"]),
+        ("min.compaction.lag.ms", "3600000", [b"0", b"1", b"2"]),
+        ("delete.retention.ms", "1", [b"2"]),
+    ],
+)
+def test_compaction_follows_a_config_that_was_set_before_the_write(name, value, values):
+    async def story(world):
+        leader, options = world.others(world.controller)[0], {"bootstrap_servers": world.bootstrap}
+        async with AdminClient(**options) as admin, Producer(**options) as producer:
+            await admin.create_topics([compacted_on(leader)])
+            await producer.send_and_wait("other", b"")  # The producer has its id now.
+            delay_metadata(world, leader, 40)
+            await configure(world, ConfigResource.topic("jobs"), name, value)
+            await write_versions(producer, leader)
+        await asyncio.sleep(60)
+        assert await values_of_jobs(world) == values
+
+    assert NetworkWorld(log_cleaner_backoff_ms=5000).play(story) == []
+
+
+@pytest.mark.parametrize("obstacle", ["no controller", "clock jump", "truncation", "none"])
+def test_compaction_does_not_begin_after_an_obstacle_during_the_wait(obstacle):
+    async def story(world):
+        async def catch_up():
+            if obstacle == "clock jump":
+                housekeeping._clock.wall.is_trusted = lambda: False
+            if obstacle == "truncation":
+                log_of(leader, "jobs").truncations += 1
+            return obstacle != "no controller"
+
+        leader, options = world.others(world.controller)[0], {"bootstrap_servers": world.bootstrap}
+        housekeeping = parts_of(leader.node).housekeeping
+        await housekeeping.stop()
+        housekeeping._catch_up = catch_up
+        async with AdminClient(**options) as admin, Producer(**options) as producer:
+            await admin.create_topics([compacted_on(leader)])
+            await write_versions(producer, leader)
+        await leader.process.create_task(housekeeping.compact_dirty_logs())
+        assert len(await values_of_jobs(world)) == (1 if obstacle == "none" else 3)
 
     assert NetworkWorld().play(story) == []
 
@@ -302,7 +424,7 @@ async def test_a_cancelled_request_to_the_controller_answers_no_other_caller(wor
 
 
 @pytest.mark.parametrize(
-    ("has_caught_up", "starts"), [(True, [1, 2, 2]), (False, [0, 0, 2])], ids=["current", "refused"]
+    ("has_caught_up", "starts"), [(True, [1, 2, 2]), (False, [0, 0, 0])], ids=["current", "refused"]
 )
 def test_retention_keeps_up_with_the_writes(has_caught_up, starts):
     async def story(world):
@@ -355,6 +477,39 @@ async def test_a_share_group_whose_start_was_not_stored_catches_up_again(world):
             await configure(world, ConfigResource.group("g"), "share.auto.offset.reset", "earliest")
             changed.set()
             assert await reading == [b"first"]
+
+
+@pytest.mark.parametrize(
+    ("has_left", "values"), [(False, [b"second"]), (True, [])], ids=["same member", "later member"]
+)
+def test_a_share_group_at_the_end_gets_what_is_written_during_a_failed_load(has_left, values):
+    async def story(world):
+        async def fail_until_written(*arguments):
+            if written.is_set():
+                return await write(*arguments)
+            failing.set()
+            await asyncio.sleep(1)
+            return ErrorCode.COORDINATOR_NOT_AVAILABLE
+
+        options = {"bootstrap_servers": world.bootstrap}
+        new_member = partial(ShareConsumer, "jobs", group_id="g", configure_group=False, **options)
+        await fill_jobs(world, world.others(world.controller)[0])
+        failing, written, write = asyncio.Event(), asyncio.Event(), Persister.write
+        with patch.object(Persister, "write", fail_until_written):
+            async with Producer(**options) as producer, AsyncExitStack() as members:
+                member = await members.enter_async_context(new_member())
+                while not failing.is_set():
+                    assert await values_within(member, 1) == []
+                await producer.send_and_wait("jobs", b"second")
+                assert await values_within(member, 5) == []
+                if has_left:
+                    await members.aclose()
+                    await asyncio.sleep(5)
+                    member = await members.enter_async_context(new_member())
+                written.set()
+                assert await values_within(member, 20) == values
+
+    assert NetworkWorld().play(story) == []
 
 
 @played

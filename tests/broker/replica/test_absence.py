@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -64,7 +65,8 @@ class Compacted(World):
         self.write(b"filler", b"value")
         for broker_id in broker_ids:
             replicas = self.brokers[broker_id].replicas
-            compactor = Compactor(replicas.files, replicas, ExpirationClock(self.wall), WAIT_MS)
+            clock, catch_up = ExpirationClock(self.wall), AsyncMock(return_value=True)
+            compactor = Compactor(replicas.files, replicas, clock, WAIT_MS, catch_up)
             # Segments must merge, or each keeps its last batch, and the marker stays for that.
             self.partition(broker_id).configure(replace(CONFIG, segment_bytes=10_000))
             asyncio.run(compactor.compact_dirty_logs(1 << 20))
