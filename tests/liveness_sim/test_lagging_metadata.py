@@ -19,10 +19,12 @@ from minikafka import (
     TopicPartition,
 )
 from minikafka.broker.controller.catching_up import PAUSE_S, CatchingUp
+from minikafka.broker.log.files import StorageFailed
 from minikafka.broker.raft.link import ControllerUnavailable
 from minikafka.broker.replica.housekeeping import CATCH_UP_S
 from minikafka.broker.replica.store import PartitionStore
 from minikafka.broker.share.persister import Persister
+from minikafka.broker.share.state import SharePartitionKey
 from minikafka.protocol.control import AutoCreateTopics, Done, Refused
 from minikafka.protocol.errors import ErrorCode
 
@@ -227,6 +229,47 @@ def test_a_node_that_cannot_catch_up_frees_a_full_disk_at_its_second_check(is_si
             assert [await check(), await check()] == [0, 1]
 
     assert NetworkWorld().play(story) == []
+
+
+@played
+async def test_retention_cancels_its_wait_for_the_configs_when_the_disk_is_full(world):
+    answer = asyncio.get_running_loop().create_future()
+
+    async def catch_up():
+        return await answer
+
+    check = await retention_by_hand(world, world.others(world.controller)[0], catch_up)
+    await write_expired(world)
+    with patch.object(PartitionStore, "has_room", return_value=False):
+        await check()
+    assert answer.cancelled()
+
+
+@played
+async def test_a_node_with_a_full_disk_keeps_what_the_previous_check_did_not_find_expired(world):
+    leader, jobs = world.others(world.controller)[0], ConfigResource.topic("jobs")
+    check = await retention_by_hand(world, leader, AsyncMock(return_value=False))
+    await write_expired(world)
+    starts = []
+    for retention_ms in ("1000", "-1", "1000", "1000"):
+        await configure(world, jobs, "retention.ms", retention_ms)
+        await asyncio.sleep(1)
+        with patch.object(PartitionStore, "has_room", return_value=False):
+            starts.append(await check())
+    assert starts == [0, 0, 0, 1]
+
+
+@played
+async def test_retention_reports_a_disk_that_fails_when_it_is_checked_for_room(world):
+    leader, failure = world.others(world.controller)[0], StorageFailed("the disk failed")
+    check = await retention_by_hand(world, leader, AsyncMock(return_value=False))
+    await write_expired(world)
+    with (
+        patch.object(PartitionStore, "has_room", side_effect=failure),
+        patch.object(parts_of(leader.node).replicas, "on_failure") as on_failure,
+    ):
+        assert await check() == 0
+    on_failure.assert_called_once_with(failure)
 
 
 @played
@@ -508,6 +551,34 @@ def test_a_share_group_at_the_end_gets_what_is_written_during_a_failed_load(has_
                     member = await members.enter_async_context(new_member())
                 written.set()
                 assert await values_within(member, 20) == values
+
+    assert NetworkWorld().play(story) == []
+
+
+@pytest.mark.parametrize(("event", "start"), [("a member leaves", 1), ("all sessions end", 2)])
+def test_a_share_group_keeps_the_start_of_a_failed_load_while_it_has_a_session(event, start):
+    async def story(world):
+        async def fail_to_load():
+            shares.sessions.open("g", "staying")
+            leaving = shares.sessions.open("g", "leaving")
+            shares.open(key, partition).close(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+            if event == "a member leaves":
+                shares.close_session(leaving)
+            else:
+                await shares.clear()
+
+        async def load_again():
+            return shares.open(key, partition).max_start_offset
+
+        leader = world.others(world.controller)[0]
+        await fill_jobs(world, leader)
+        parts = parts_of(leader.node)
+        shares, partition = parts.coordinators.shares.running, parts.replicas.find("jobs", 0)
+        key = SharePartitionKey("g", parts.coordinators.parts.image.topics["jobs"].topic_id, 0)
+        await leader.process.create_task(fail_to_load())
+        async with Producer(bootstrap_servers=world.bootstrap) as producer:
+            await producer.send_and_wait("jobs", b"second")
+        assert await leader.process.create_task(load_again()) == start
 
     assert NetworkWorld().play(story) == []
 
