@@ -44,6 +44,7 @@ WITHOUT_THE_RULE = {
     "share/leader.py": (1, "a share partition is closed, and loaded again by its next request"),
     "share/partition.py": (3, "one deadline of a share partition"),
     "replica/fetcher.py": (1, "the time limit of one request"),
+    "replica/housekeeping.py": (1, "one wait for the newest configs, which is awaited"),
     "replica/lease/confirmation.py": (2, "the time limit and the pauses of one request"),
     "handlers/offset_fetch.py": (1, "it closes one connection"),
     "replica/movements.py": (3, "it ends with the requests of a watcher"),
