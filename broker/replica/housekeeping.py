@@ -13,7 +13,8 @@ before the segments below it are deleted, so a start can tell that from the loss
 
 This node may not know yet that a client has raised the retention. So a check finds the expired
 records, catches up with the controller, and deletes them only if their config is still the same.
-A full disk may keep a node from catching up; it then deletes what two checks in a row have found.
+Segments below the log start need no config, so they are also deleted during that wait. A node with
+a full disk may need their space to catch up.
 
 Segments are deleted one by one, with a flush in between, during which the event loop can do other
 work. A response that is being sent keeps the segment's file open, so its bytes remain available.
@@ -61,8 +62,8 @@ FIRST_PASS_MS = 1000
 """Time from the node's start to its first background scan of the logs for damage."""
 FIRST_CHECK_MS = 30_000
 """Time from the start to the first check of retention: soon, but not while the node starts."""
-CATCH_UP_S = 30.0
-"""How often a check of retention looks for a full disk while it waits for the newest configs."""
+FREE_INTERVAL_S = 30.0
+"""How often a check that waits for the newest configs deletes the segments below the log start."""
 WATCH_INTERVAL_S = 1.0
 """How often to look for jumps of the wall clock. The checks of retention are too rare for that: the
 clock could jump back and forward again between two of them."""
@@ -101,7 +102,6 @@ class Housekeeping:
         self._store = store
         self._clock = clock
         self._catch_up = catch_up
-        self._last_plans: _Plans = {}
         self._compactor: Compactor | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self._future_warnings = LogLimit(WARNING_INTERVAL_S)
@@ -147,12 +147,13 @@ class Housekeeping:
     async def delete_old_segments(self) -> None:
         """Delete the segments that retention no longer keeps, in all partitions."""
         partitions = list(self._replicas.partitions.values())
+        plans: _Plans = {}
         expired: _Expired = {}
         try:
-            plans = await self._confirmed_plans(partitions)
-            await self._for_each(list(plans), partial(self._apply_retention, expired, plans))
-            await self._save_starts(partitions)  # One write instead of one for each partition.
-            await self._for_each(partitions, partial(self._delete_below_start, expired))
+            await self._for_each(partitions, partial(self._plan, plans))
+            if plans and await self._wait_for_configs():
+                await self._for_each(list(plans), partial(self._apply_retention, expired, plans))
+            await self._free_space(expired)
             if self._future_warnings.is_due(self._clock.wall.steady_s()):
                 await self._for_each(partitions, self._warn_of_future)
         except StorageFailed as error:
@@ -160,30 +161,26 @@ class Housekeeping:
         except StorageError as error:
             log.error("retention cannot delete old segments: %s", error)
 
-    async def _confirmed_plans(self, partitions: Sequence[Partition]) -> _Plans:
-        """Find the expired records, and wait for the configs that were in force at that time."""
-        plans: _Plans = {}
-        await self._for_each(partitions, partial(self._plan, plans))
-        earlier, self._last_plans = self._last_plans, plans
-        if not plans or await self._catch_up_unless_full():
-            return plans
-        return {} if self._store.has_room() else earlier
-
     async def _plan(self, plans: _Plans, partition: Partition) -> None:
         if expired := self._expired_segments(partition):
             plans[partition] = _Plan(partition.config, expired[-1].next_offset)
 
-    async def _catch_up_unless_full(self) -> bool:
+    async def _wait_for_configs(self) -> bool:
+        """Catch up with the controller, and free space meanwhile; return whether that succeeded."""
         attempt = asyncio.ensure_future(self._catch_up())
         try:
             while True:
-                await asyncio.wait([attempt], timeout=CATCH_UP_S)
+                await asyncio.wait([attempt], timeout=FREE_INTERVAL_S)
                 if attempt.done():
                     return attempt.result()
-                if not self._store.has_room():
-                    return False
+                await self._free_space({})
         finally:
             attempt.cancel()
+
+    async def _free_space(self, expired: _Expired) -> None:
+        partitions = list(self._replicas.partitions.values())
+        await self._save_starts(partitions)  # One write instead of one for each partition.
+        await self._for_each(partitions, partial(self._delete_below_start, expired))
 
     async def _save_starts(self, partitions: Sequence[Partition]) -> None:
         with suppress(DiskFull):  # `PartitionStore.before_deletion` does without the space.

@@ -21,8 +21,7 @@ from minikafka import (
 from minikafka.broker.controller.catching_up import PAUSE_S, CatchingUp
 from minikafka.broker.log.files import StorageFailed
 from minikafka.broker.raft.link import ControllerUnavailable
-from minikafka.broker.replica.housekeeping import CATCH_UP_S
-from minikafka.broker.replica.store import PartitionStore
+from minikafka.broker.replica.housekeeping import FREE_INTERVAL_S
 from minikafka.broker.share.persister import Persister
 from minikafka.broker.share.state import SharePartitionKey
 from minikafka.protocol.control import AutoCreateTopics, Done, Refused
@@ -98,7 +97,8 @@ async def retention_by_hand(world, leader, catch_up):
         await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
 
     async def check():
-        await leader.process.create_task(housekeeping.delete_old_segments())
+        async with asyncio.timeout(5 * FREE_INTERVAL_S):
+            await leader.process.create_task(housekeeping.delete_old_segments())
         return log_of(leader, "jobs").log_start_offset
 
     return check
@@ -216,23 +216,58 @@ def test_retention_follows_a_config_that_was_set_before_the_write(retention_ms, 
     assert NetworkWorld(log_retention_check_interval_ms=5000).play(story) == []
 
 
+@pytest.mark.parametrize("replication_factor", [1, 3])
+def test_a_leader_with_a_full_disk_follows_a_retention_that_it_has_not_applied(replication_factor):
+    async def story(world):
+        leader, options = world.others(world.controller)[0], {"bootstrap_servers": world.bootstrap}
+        machines = [leader, *world.others(leader)][:replication_factor]
+        replicas = {0: [each.config.node_id for each in machines]}
+        async with AdminClient(**options) as admin, Producer(**options) as producer:
+            await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
+            await producer.send_and_wait("other", b"")  # The producer has its id now.
+            delay_metadata(world, leader, 120)
+            await configure(world, ConfigResource.topic("jobs"), "retention.ms", "-1")
+            await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
+        for machine in world.machines:
+            machine.disk.capacity_bytes = machine.disk.used_bytes()
+        await asyncio.sleep(160)
+        assert {log_of(each, "jobs").log_start_offset for each in machines} == {0}
+
+    assert NetworkWorld(log_retention_check_interval_ms=5000).play(story) == []
+
+
+async def delete_first_record(world, leader):
+    """Write a record into a segment of its own, and move the log start past it."""
+    await write_expired(world)
+    await roll(leader)
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        await admin.delete_records({("jobs", 0): 1})
+
+
+def segments_of(leader):
+    return [each.base_offset for each in log_of(leader, "jobs").segments]
+
+
 @pytest.mark.parametrize("is_silent", [False, True], ids=["refused", "never caught up"])
-def test_a_node_that_cannot_catch_up_frees_a_full_disk_at_its_second_check(is_silent):
+def test_a_node_that_cannot_catch_up_frees_only_the_space_of_deleted_records(is_silent):
     async def fail():
         return await asyncio.Event().wait() if is_silent else False
 
     async def story(world):
         leader = world.others(world.controller)[0]
         check = await retention_by_hand(world, leader, fail)
+        await delete_first_record(world, leader)
         await write_expired(world)
-        with patch.object(PartitionStore, "has_room", return_value=False):
-            assert [await check(), await check()] == [0, 1]
+        with suppress(TimeoutError):
+            async with asyncio.timeout(FREE_INTERVAL_S + 1):
+                await check()
+        assert (segments_of(leader), log_of(leader, "jobs").log_start_offset) == ([1], 1)
 
     assert NetworkWorld().play(story) == []
 
 
 @played
-async def test_retention_cancels_its_wait_for_the_configs_when_the_disk_is_full(world):
+async def test_a_stopped_check_of_retention_cancels_its_wait_for_the_configs(world):
     answer = asyncio.get_running_loop().create_future()
 
     async def catch_up():
@@ -240,42 +275,30 @@ async def test_retention_cancels_its_wait_for_the_configs_when_the_disk_is_full(
 
     check = await retention_by_hand(world, world.others(world.controller)[0], catch_up)
     await write_expired(world)
-    with patch.object(PartitionStore, "has_room", return_value=False):
-        await check()
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(check(), 1)
+    await asyncio.sleep(1)
     assert answer.cancelled()
 
 
 @played
-async def test_a_node_with_a_full_disk_keeps_what_the_previous_check_did_not_find_expired(world):
-    leader, jobs = world.others(world.controller)[0], ConfigResource.topic("jobs")
-    check = await retention_by_hand(world, leader, AsyncMock(return_value=False))
-    await write_expired(world)
-    starts = []
-    for retention_ms in ("1000", "-1", "1000", "1000"):
-        await configure(world, jobs, "retention.ms", retention_ms)
-        await asyncio.sleep(1)
-        with patch.object(PartitionStore, "has_room", return_value=False):
-            starts.append(await check())
-    assert starts == [0, 0, 0, 1]
-
-
-@played
-async def test_retention_reports_a_disk_that_fails_when_it_is_checked_for_room(world):
+async def test_retention_reports_a_disk_that_fails_during_the_wait_for_the_configs(world):
     leader, failure = world.others(world.controller)[0], StorageFailed("the disk failed")
-    check = await retention_by_hand(world, leader, AsyncMock(return_value=False))
+    check = await retention_by_hand(world, leader, asyncio.Event().wait)
     await write_expired(world)
+    parts = parts_of(leader.node)
     with (
-        patch.object(PartitionStore, "has_room", side_effect=failure),
-        patch.object(parts_of(leader.node).replicas, "on_failure") as on_failure,
+        patch.object(parts.store, "save_log_starts", side_effect=failure),
+        patch.object(parts.replicas, "on_failure") as on_failure,
     ):
         assert await check() == 0
     on_failure.assert_called_once_with(failure)
 
 
 @played
-async def test_retention_waits_for_the_configs_as_long_as_the_disk_has_room(world):
+async def test_retention_waits_for_the_configs_however_long_that_takes(world):
     async def catch_up():
-        await asyncio.sleep(3 * CATCH_UP_S + 1)
+        await asyncio.sleep(3 * FREE_INTERVAL_S + 1)
         return True
 
     check = await retention_by_hand(world, world.others(world.controller)[0], catch_up)

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from minikafka.client.admin import NewTopic
+from minikafka.client.admin import ConfigChange, ConfigResource, NewTopic
 from minikafka.client.errors import KafkaError
 
 from ..support.parts import parts_of
@@ -73,6 +73,26 @@ def test_full_nodes_start_serve_reads_and_make_room(nodes, end, deleted):
                 lambda each=machine: not parts_of(each.node).files.reserve.is_short
             )
             assert machine.disk.lexists(f"{DATA_DIR}/reserved-space")
+
+    small_cluster(nodes).play(story)
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.parametrize("has_reserve", [True, False], ids=["with a reserve", "without"])
+def test_retention_makes_room_on_full_nodes(nodes, has_reserve):
+    async def story(world):
+        await fill(world)
+        async with world.admin() as admin:
+            change = ConfigChange("retention.ms", str(world.now_ms - EPOCH_MS + 20_000))
+            await admin.incremental_alter_configs({ConfigResource.topic("large"): [change]})
+        await asyncio.sleep(1)
+        for machine in world.machines:
+            if not has_reserve:
+                machine.fill_disk(is_full=True)
+        logs = [parts_of(each.node).replicas.find("large", 0).log for each in world.machines]
+        assert all(each.size_bytes > 500_000 for each in logs)
+        await asyncio.sleep(LONG_S)
+        assert [each.size_bytes for each in logs] == [0] * nodes
 
     small_cluster(nodes).play(story)
 
