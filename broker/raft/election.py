@@ -16,6 +16,7 @@ class Election:
         self.due_ms: int | None = None
         """When this node starts its next pre-vote; None if it leads, or is not a voter."""
         self._node_id = node_id
+        self._awaits_winner_until_ms = 0
         self._pre_votes: set[int] = set()
         """The voters that have granted a pre-vote since this node last asked for one."""
         self._votes: dict[int, bool] = {}
@@ -63,8 +64,17 @@ class Election:
         self._votes = {self._node_id: True}
 
     def forget_votes(self) -> None:
-        """End the candidacy, because the epoch is over or has a leader."""
+        """End the candidacy or the wait for a winner, because the epoch is over or has a leader."""
         self._votes = {}
+        self._awaits_winner_until_ms = 0
+
+    def await_winner(self, until_ms: int) -> None:
+        """Give the candidate for which this node has just voted until this time to win."""
+        self._awaits_winner_until_ms = until_ms
+
+    def awaits_winner(self, now_ms: int) -> bool:
+        """Return whether the candidate for which this node has voted may be about to lead."""
+        return now_ms < self._awaits_winner_until_ms
 
     def is_owed_by(self, voter_id: int) -> bool:
         """Return whether this node is still waiting for a voter's vote in this epoch."""

@@ -50,7 +50,7 @@ each attempt is as slow as the last, so nothing would ever finish otherwise.
 
 - A *late vote* counts for its whole epoch. A candidate that has become prospective again asks the
   silent voters for that vote once more, in place of a pre-vote. They need no write to repeat it.
-- A pre-vote waits for no flush.
+- A pre-vote waits for no flush. A node that has just given its vote refuses pre-votes for 1 s.
 - A *late fetch response* counts if the follower's log and epoch are still those of its request.
 
 Late votes are safe, because Raft's proof assumes nothing about the delay of a message:
@@ -476,6 +476,9 @@ class Raft:
             # The leader works, so the sender has only lost its own connection. An election would
             # interrupt the cluster for nothing (KIP-996).
             is_granted = is_granted and not self.has_leader(now_ms)
+            # This request may have waited while this node saved the vote that decides the election.
+            # It would depose the winner, and the same would happen in the next epoch.
+            is_granted = is_granted and not self._election.awaits_winner(now_ms)
         else:
             # Each voter has one vote in an epoch. Two majorities share a voter, so an epoch has at
             # most one leader (Raft, section 5.2; chapter 9).
@@ -497,6 +500,7 @@ class Raft:
     def _grant_vote(self, response: SendResponse, candidate: int, now_ms: int) -> list[Effect]:
         """Respond after the vote is on disk, and ask the candidate first whether it leads."""
         self.state = State.UNATTACHED
+        self._election.await_winner(now_ms + self._timeouts.election_ms)
         self._fetching.redirect(candidate)
         self._fetching.again_at(now_ms + self._timeouts.retry_backoff_ms)
         self._schedule_election(now_ms)

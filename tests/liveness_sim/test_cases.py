@@ -22,6 +22,7 @@ from minikafka.transport.connector import Connector
 from ..broker.node.roles import controller_of
 from ..support.parts import parts_of
 from .cluster import NetworkWorld, played
+from .faults import power_failure
 from .operations import Clients
 
 SHORT_SESSION_S = CLOSED_SESSION_MS / 1000
@@ -63,6 +64,21 @@ def test_one_election_is_enough_however_late_the_vote_is(flushes_s):
         assert controller_of(await successor_of(world, first)).epoch == epoch + 1
 
     assert NetworkWorld().play(story) == []
+
+
+@pytest.mark.long_except("0")
+@pytest.mark.parametrize("seed", [0, 2, 4])
+def test_two_fast_voters_do_not_keep_deposing_each_other_with_the_help_of_slow_ones(seed):
+    async def story(world):
+        first = world.controller
+        for machine in world.others(first)[2:]:
+            machine.set_flush_s(1.75)
+        await asyncio.sleep(world.random.random())
+        power_failure(world, first)
+        async with asyncio.timeout(30):
+            assert controller_of(await successor_of(world, first)).epoch <= 3
+
+    assert NetworkWorld(seed, 5).play(story) == []
 
 
 @played

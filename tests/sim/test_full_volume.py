@@ -77,6 +77,7 @@ def test_full_nodes_start_serve_reads_and_make_room(nodes, end, deleted):
     small_cluster(nodes).play(story)
 
 
+@pytest.mark.long_except("with a reserve-3", "without-1")
 @pytest.mark.parametrize("nodes", [1, 3])
 @pytest.mark.parametrize("has_reserve", [True, False], ids=["with a reserve", "without"])
 def test_retention_makes_room_on_full_nodes(nodes, has_reserve):

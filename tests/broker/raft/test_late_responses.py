@@ -77,6 +77,36 @@ def test_a_late_pre_vote_does_not_end_an_election():
     assert raft.receive_response(0, vote_of(3, is_pre_vote=True), LATER_MS) == []
 
 
+def grants(raft, request, now_ms):
+    """Return whether a voter grants a request, after any write that it needs."""
+    (effect,) = raft.receive_request(None, request, now_ms)
+    while isinstance(effect, SaveVote):
+        (effect,) = effect.then(now_ms)
+    return effect.response.is_granted
+
+
+def request_of(node_id, *, epoch=1, is_pre_vote):
+    return VoteRequest(epoch, key(node_id), EpochAndOffset(0, 0), is_pre_vote)
+
+
+def voter_of_node_2():
+    """Return node 1, whose vote for node 2 in epoch 1 has taken until LATER_MS to save."""
+    raft = World(5).raft(1)
+    (save,) = raft.receive_request(None, request_of(2, is_pre_vote=False), 0)
+    save.then(LATER_MS)
+    return raft
+
+
+@pytest.mark.parametrize(("after_ms", "is_granted"), [(0, False), (999, False), (1000, True)])
+def test_a_voter_gives_its_candidate_time_to_win_before_it_grants_a_pre_vote(after_ms, is_granted):
+    pre_vote = request_of(3, is_pre_vote=True)
+    assert grants(voter_of_node_2(), pre_vote, LATER_MS + after_ms) is is_granted
+
+
+def test_a_voter_grants_pre_votes_again_when_the_epoch_of_its_candidate_is_over():
+    assert grants(voter_of_node_2(), request_of(3, epoch=2, is_pre_vote=True), LATER_MS)
+
+
 def test_a_node_leads_only_once_in_an_epoch():
     raft = candidate()
     (append,) = raft.receive_response(0, vote_of(2), LATER_MS)
