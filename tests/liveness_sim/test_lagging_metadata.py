@@ -267,6 +267,22 @@ def test_a_node_that_cannot_catch_up_frees_only_the_space_of_deleted_records(is_
 
 
 @played
+async def test_retention_keeps_freeing_space_while_it_waits_for_the_configs(world):
+    leader, answered = world.others(world.controller)[0], asyncio.Event()
+    check = await retention_by_hand(world, leader, answered.wait)
+    await write_expired(world)
+    checking = asyncio.create_task(check())
+    await asyncio.sleep(FREE_INTERVAL_S + 1)
+    async with AdminClient(bootstrap_servers=world.bootstrap) as admin:
+        await admin.delete_records({("jobs", 0): 1})
+    assert segments_of(leader) == [0]
+    await asyncio.sleep(FREE_INTERVAL_S)
+    assert segments_of(leader) == [1]
+    answered.set()
+    await checking
+
+
+@played
 async def test_a_stopped_check_of_retention_cancels_its_wait_for_the_configs(world):
     answer = asyncio.get_running_loop().create_future()
 

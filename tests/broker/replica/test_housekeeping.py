@@ -9,6 +9,7 @@ import pytest
 
 from minikafka.broker.log.files import File, Files, StorageFailed
 from minikafka.broker.replica.deleting import delete_records
+from minikafka.broker.replica.partition import Partition
 from minikafka.protocol.errors import ErrorCode
 
 from ...support.parts import parts_of
@@ -286,6 +287,25 @@ async def test_a_deleted_topic_is_skipped(tmp_path: Path) -> None:
         partition.leave()
         await parts_of(node.node).housekeeping.delete_old_segments()
         assert bases(node) == [0, 2]
+
+
+async def test_a_topic_can_be_created_while_retention_frees_space(
+    node: ServedNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    parts = parts_of(node.node)
+    flush = parts.replicas.flush
+
+    async def create_and_flush(partition: Partition) -> None:
+        monkeypatch.setattr(parts.replicas, "flush", flush)
+        await node.create("zebras")
+        await flush(partition)
+
+    await fill(node, [NOW_MS] * 3)
+    await parts.housekeeping.delete_records([(node.partition("orders"), 2)])
+    monkeypatch.setattr(parts.replicas, "flush", create_and_flush)
+    await parts.housekeeping.delete_old_segments()
+    assert bases(node) == [2]
+    assert node.partition("zebras").log.log_end_offset == 0
 
 
 def test_old_records_are_deleted_regularly(tmp_path: Path) -> None:
