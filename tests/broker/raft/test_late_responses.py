@@ -17,6 +17,7 @@ from minikafka.broker.raft.messages import (
     VoteResponse,
 )
 from minikafka.broker.raft.raft import State
+from minikafka.broker.raft.timeouts import Timeouts
 
 from .raft_world import World, key, pins
 
@@ -101,6 +102,27 @@ def voter_of_node_2():
 def test_a_voter_gives_its_candidate_time_to_win_before_it_grants_a_pre_vote(after_ms, is_granted):
     pre_vote = request_of(3, is_pre_vote=True)
     assert grants(voter_of_node_2(), pre_vote, LATER_MS + after_ms) is is_granted
+
+
+def test_the_wait_for_a_winner_lasts_for_the_election_timeout():
+    raft = World(5, timeouts=Timeouts(election_ms=3000, request_ms=500)).raft(1)
+    assert grants(raft, request_of(2, is_pre_vote=False), 0)
+    assert not grants(raft, request_of(3, is_pre_vote=True), 2999)
+    assert grants(raft, request_of(3, is_pre_vote=True), 3000)
+
+
+def test_a_pre_vote_that_has_waited_for_the_write_of_a_vote_in_a_known_epoch_is_refused():
+    raft = World(5).raft(1)
+    pre_vote = request_of(3, is_pre_vote=True)
+    assert grants(raft, pre_vote, 0)
+    (save,) = raft.receive_request(None, request_of(2, is_pre_vote=False), 0)
+    assert raft.receive_request(None, pre_vote, 0) == []
+    responses = [each for each in save.then(LATER_MS) if isinstance(each, SendResponse)]
+    assert [each.response.is_granted for each in responses] == [True, False]
+
+
+def test_a_candidate_grants_pre_votes_although_it_has_voted_for_itself():
+    assert grants(candidate(), request_of(3, is_pre_vote=True), LATER_MS)
 
 
 def test_a_voter_grants_pre_votes_again_when_the_epoch_of_its_candidate_is_over():
