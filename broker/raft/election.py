@@ -69,8 +69,11 @@ class Election:
         self._awaits_winner_until_ms = 0
 
     def await_winner(self, until_ms: int) -> None:
-        """Give the candidate for which this node has just voted until this time to win."""
-        self._awaits_winner_until_ms = until_ms
+        """Give the candidate for which this node has just voted until this time to win.
+
+        A repeated vote changes nothing: a candidate that hears no responses asks again and again.
+        """
+        self._awaits_winner_until_ms = self._awaits_winner_until_ms or until_ms
 
     def awaits_winner(self, now_ms: int) -> bool:
         """Return whether the candidate for which this node has voted may be about to lead."""

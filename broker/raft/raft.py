@@ -50,7 +50,7 @@ each attempt is as slow as the last, so nothing would ever finish otherwise.
 
 - A *late vote* counts for its whole epoch. A candidate that has become prospective again asks the
   silent voters for that vote once more, in place of a pre-vote. They need no write to repeat it.
-- A pre-vote waits for no flush. A node that has just given its vote refuses pre-votes for 1 s.
+- A pre-vote waits for no flush. A node refuses pre-votes for 1 s after its vote for another.
 - A *late fetch response* counts if the follower's log and epoch are still those of its request.
 
 Late votes are safe, because Raft's proof assumes nothing about the delay of a message:

@@ -125,6 +125,12 @@ def test_a_candidate_grants_pre_votes_although_it_has_voted_for_itself():
     assert grants(candidate(), request_of(3, is_pre_vote=True), LATER_MS)
 
 
+def test_a_candidate_that_hears_no_response_cannot_prolong_the_wait_for_it():
+    raft = voter_of_node_2()
+    assert grants(raft, request_of(2, is_pre_vote=False), 2 * LATER_MS)
+    assert grants(raft, request_of(3, is_pre_vote=True), 2 * LATER_MS)
+
+
 def test_a_voter_grants_pre_votes_again_when_the_epoch_of_its_candidate_is_over():
     assert grants(voter_of_node_2(), request_of(3, epoch=2, is_pre_vote=True), LATER_MS)
 
