@@ -281,6 +281,15 @@ def test_a_power_failure_leaves_all_new_segments_or_none():
     ThreeNodes().run(test)
 
 
+async def start_with_leader_1(nodes: ThreeNodes) -> None:
+    """Start all nodes. Node 2 is eligible, and would lead if it registered before node 1."""
+    for node_id in (1, 3):
+        nodes.machine(node_id).start()
+    await asyncio.sleep(1)
+    await nodes.start(2)
+    await nodes.until(lambda: all(each.is_ready for each in nodes.machines))
+
+
 @pytest.mark.parametrize("fault", ["short", "missing", "missing first", "start 6", "start 70"])
 def test_data_without_a_manifest_is_compared_with_the_other_replicas(fault):
     async def test(nodes: ThreeNodes) -> None:
@@ -300,7 +309,7 @@ def test_data_without_a_manifest_is_compared_with_the_other_replicas(fault):
                 disk.overwrite(second, disk.tree()[second][: len(intact) // 10])
             case words:
                 disk.lose(FIRST_LOG if "first" in words else second)
-        await nodes.start(1, 2, 3)
+        await start_with_leader_1(nodes)
         assert await asyncio.wait_for(read_keys(nodes, 9, first=1), 60) == list(range(1, 10))
         await nodes.checks(3)
         assert nodes.replica(1).is_leader
@@ -323,7 +332,7 @@ def test_a_wrong_checkpoint_without_a_manifest_changes_no_offset(checkpoint):
             disk.lose(path)
         else:
             disk.overwrite(path, disk.tree()[path].replace(b" 0 ", b" 0 9"))
-        await nodes.start(1, 2, 3)
+        await start_with_leader_1(nodes)
         await nodes.until(lambda: len(nodes.replica(2).isr) == 3)
         assert [nodes.replica(each).log.log_start_offset for each in (1, 2, 3)] == [4, 4, 4]
         assert await read_keys(nodes, 6, first=4) == list(range(4, 10))

@@ -83,11 +83,13 @@ def running(kafka_session_broker, payment_service):
 
 @pytest.fixture(scope="module")
 def web(running):
+    # gunicorn closes a connection after two idle seconds, perhaps just as a request is sent.
+    limits = httpx.Limits(max_keepalive_connections=0)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         url, descriptor = f"http://127.0.0.1:{listener.getsockname()[1]}", listener.fileno()
         with (
             running(f"{WEB} --bind fd://{descriptor}", pass_fds=[descriptor]),
-            httpx.Client(base_url=url, timeout=20) as client,
+            httpx.Client(base_url=url, timeout=20, limits=limits) as client,
         ):
             yield client
 
