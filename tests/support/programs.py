@@ -34,6 +34,12 @@ def kill(process: subprocess.Popen) -> None:
         process.wait()
 
 
+def web_client(url: str) -> httpx.Client:
+    """Return a client that reuses no connection: a server may close one just as it is used."""
+    limits = httpx.Limits(max_keepalive_connections=0)
+    return httpx.Client(base_url=url, timeout=DEADLINE_S, limits=limits)
+
+
 class Programs:
     """The processes of a web service, with one log and one port."""
 
@@ -43,7 +49,7 @@ class Programs:
         self._listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         self.socket = self._listener.fileno()
         url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
-        self.client = stack.enter_context(httpx.Client(base_url=url, timeout=DEADLINE_S))
+        self.client = stack.enter_context(web_client(url))
 
     def start(self, command: str) -> subprocess.Popen:
         with self.log.open("ab") as log:
