@@ -197,19 +197,26 @@ async def test_a_share_group_that_has_begun_needs_no_controller(world):
     await read_jobs(world, "earlier")
 
 
+async def write_ahead_of_config(world, replication_factor, retention_ms, lag_s):
+    """Write an old record before its leader applies the new retention; return the replicas."""
+    leader, options = world.others(world.controller)[0], {"bootstrap_servers": world.bootstrap}
+    machines = [leader, *world.others(leader)][:replication_factor]
+    replicas = {0: [each.config.node_id for each in machines]}
+    async with AdminClient(**options) as admin, Producer(**options) as producer:
+        await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
+        await producer.send_and_wait("other", b"")  # The producer has its id now.
+        delay_metadata(world, leader, lag_s)
+        await configure(world, ConfigResource.topic("jobs"), "retention.ms", retention_ms)
+        await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
+    return machines
+
+
 @pytest.mark.parametrize(
     ("retention_ms", "lag_s", "start"), [("-1", 15, 0), ("-1", 80, 0), ("1000", 15, 1)]
 )
 def test_retention_follows_a_config_that_was_set_before_the_write(retention_ms, lag_s, start):
     async def story(world):
-        leader, options = world.others(world.controller)[0], {"bootstrap_servers": world.bootstrap}
-        replicas = {0: [each.config.node_id for each in (leader, *world.others(leader))]}
-        async with AdminClient(**options) as admin, Producer(**options) as producer:
-            await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
-            await producer.send_and_wait("other", b"")  # The producer has its id now.
-            delay_metadata(world, leader, lag_s)
-            await configure(world, ConfigResource.topic("jobs"), "retention.ms", retention_ms)
-            await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
+        await write_ahead_of_config(world, 3, retention_ms, lag_s)
         await asyncio.sleep(lag_s + 45)
         assert [log_of(each, "jobs").log_start_offset for each in world.machines] == [start] * 3
 
@@ -219,15 +226,7 @@ def test_retention_follows_a_config_that_was_set_before_the_write(retention_ms, 
 @pytest.mark.parametrize("replication_factor", [1, 3])
 def test_a_leader_with_a_full_disk_follows_a_retention_that_it_has_not_applied(replication_factor):
     async def story(world):
-        leader, options = world.others(world.controller)[0], {"bootstrap_servers": world.bootstrap}
-        machines = [leader, *world.others(leader)][:replication_factor]
-        replicas = {0: [each.config.node_id for each in machines]}
-        async with AdminClient(**options) as admin, Producer(**options) as producer:
-            await admin.create_topics([NewTopic("jobs", replica_assignments=replicas)])
-            await producer.send_and_wait("other", b"")  # The producer has its id now.
-            delay_metadata(world, leader, 120)
-            await configure(world, ConfigResource.topic("jobs"), "retention.ms", "-1")
-            await producer.send_and_wait("jobs", b"old", timestamp_ms=world.now_ms - MONTH_MS)
+        machines = await write_ahead_of_config(world, replication_factor, "-1", 120)
         for machine in world.machines:
             machine.disk.capacity_bytes = machine.disk.used_bytes()
         await asyncio.sleep(160)
